@@ -118,7 +118,7 @@ lint: apidiff ## format, vet, staticcheck, compatibility and fresh generated cod
 
 # The documented methods are the rows of the release's API reference. They keep all names, also those of their messages.
 # REMOVED has those that CHANGELOG.md gives an upgrade step for.
-REMOVED :=
+REMOVED := FindRoom|FindPaths
 # RETYPED has the fields of the package client whose types have moved to another package, also with an upgrade step.
 RETYPED :=
 DOCUMENTED := awk '/^\| \*\*($(REMOVED))\*/ { next } /^\#\# Service / { s = $$3 } /^\| \*\*/ { gsub(/\*/, "", $$2); print "--type swarmnet.v1." s "." $$2 }'

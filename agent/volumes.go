@@ -9,8 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/swarmnet/swarmnet/internal/storage/binds"
-	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
 	"github.com/swarmnet/swarmnet/model"
@@ -146,20 +144,8 @@ func (v *Volumes) storeRecord(c model.VolumeCopy) {
 	}
 }
 
-// checkData returns an error if a workload would start without data that one of its volumes has had, or on a
-// bind-mounted folder that its service has left for another node.
+// checkData returns an error if a workload would start without data that one of its volumes has had.
 func (v *Volumes) checkData(t model.Task) error {
-	// The folders are checked for a replica that is tied to this node in two ways. A deploy has given it a placement
-	// constraint, to keep it with its bind-mounted data. And it is Pinned: its slot waits for this node if that is lost.
-	constrainedToNode := binds.KeptOn(t.Spec, t.Node)
-	isReplica := t.Slot != 0 // not global, and not standalone
-	if constrainedToNode && t.Spec.Pinned() && isReplica {
-		for _, source := range binds.Written(t.Spec) {
-			if node := hostpath.LeftFor(v.a.cfg.volumeDir(), source); node != "" {
-				return binds.LeftError(t.SlotName(), source, node)
-			}
-		}
-	}
 	for _, u := range t.Spec.LocalVolumes() {
 		if v.checksLostData.Load() && v.inventory.LacksData(u.Name) {
 			return model.CauseVolumeLost.Of(u.Name).Errorf("the data of volume %s is missing: mount its disk, "+

@@ -39,7 +39,6 @@ func TestContainersStayWithTheirBinds(t *testing.T) {
 	s := composeLab(t).project(t, "shop", shopWithReader)
 	s.ownFolders()
 	s.run(0, composeShop+" --dry-run", "/run/logs/db is created on n3")
-	s.lacks("n3", "ls -A /run /run/shop/data", ".swarmnet-test")
 	s.sh("n3", "test ! -e /run/logs")
 	s.run(0, composeShop, "runs only on n3")
 	s.startsNoTask("shop", composeShop)
@@ -47,7 +46,7 @@ func TestContainersStayWithTheirBinds(t *testing.T) {
 	s.run(0, "swarmnet node update --availability drain n3", "`swarmnet service release shop_db.1`")
 	s.soon("swarmnet service ps --no-trunc shop_db", "waits for its data on node n3")
 	s.sh("n2", "echo restored >/run/shop/data/f")
-	s.run(0, "swarmnet service release --node n2 shop_db.1", "shop_backup now runs on n2")
+	s.run(0, "swarmnet service release --node n2 shop_db.1", "stay on n3")
 	s.reads("shop_db", "/data/f", "restored")
 	s.reads("shop_backup", "/data/f", "restored")
 

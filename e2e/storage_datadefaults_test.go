@@ -30,7 +30,7 @@ func TestContainersKeepTheirDataByDefault(t *testing.T) {
 	s := composeLab(t).project(t, "shop", plainShop)
 	s.ownFolders()
 	for _, node := range []string{"n1", "n2", "n3"} {
-		s.sh(node, "mkdir -p /run/own; ln -s /dev/null /run/device")
+		s.sh(node, "mkdir -p /run/own; hostname >/run/own/f; ln -s /dev/null /run/device")
 	}
 	const uploads = " --dns 127.0.0.1 -v shop_uploads:/data "
 	s.sh("n2", "swarmnet run --name early"+uploads+"--image localhost/app -- true")

@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // DiffNode implements controlapi.Backend. It does not forward a request that comes from another manager.
@@ -77,6 +78,18 @@ func (m *Manager) NodePaths() (find controlapi.PathsFunc, done func()) {
 	return func(ctx context.Context, n model.Node, req *pb.FindPathsRequest) (*pb.NodePaths, error) {
 		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Paths{Paths: req}})
 		return a.GetPaths(), err
+	}, done
+}
+
+// NodeBinds returns a function that asks a node about the sources of bind mounts. done closes its connections.
+func (m *Manager) NodeBinds() (_ controlapi.BindsFunc, done func()) {
+	ask, done := m.askNodes()
+	return func(ctx context.Context, n model.Node, paths map[string]bool) ([]model.BindReport, error) {
+		a, err := ask(ctx, n, &pb.Question{What: &pb.Question_Binds{Binds: &pb.WatchBinds{Paths: paths}}})
+		if err != nil {
+			return nil, err
+		}
+		return wire.BindReportsFromProto(a.GetBinds().GetReports())
 	}, done
 }
 

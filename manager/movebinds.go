@@ -8,8 +8,8 @@ import (
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
-	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -28,7 +28,7 @@ func (m mover) checkBinds(ctx context.Context, tasks []model.Task) error {
 	}
 	find, done := m.m.NodePaths()
 	defer done()
-	for paths := range slices.Chunk(slices.Sorted(maps.Keys(users)), hostpath.MaxPaths) {
+	for paths := range slices.Chunk(slices.Sorted(maps.Keys(users)), limits.BindsInReport) {
 		found, err := find(ctx, to, &pb.FindPathsRequest{Paths: paths})
 		if err != nil {
 			return err
@@ -48,15 +48,17 @@ func (m mover) chooseFolders(ctx context.Context, tasks []model.Task) {
 		n, _ := m.m.View().Node(id)
 		req := &pb.FindPathsRequest{Choose: true, LeftFor: leftFor, Time: timestamppb.Now()}
 		for _, t := range tasks {
-			if binds.KeptOn(t.Spec, m.From) {
-				req.Paths = append(req.Paths, binds.Written(t.Spec)...)
+			for _, mount := range binds.Watched(t.Spec) {
+				if !mount.ReadOnly {
+					req.Paths = append(req.Paths, mount.Source)
+				}
 			}
 		}
 		if req.Paths == nil {
 			return
 		}
 		if _, err := find(ctx, n, req); err != nil {
-			m.say("%s has not recorded the move of the folders: deploy their stack again", n.Name())
+			m.say("%s has not recorded the move of the folders: check them after a restore of the cluster", n.Name())
 		}
 	}
 }

@@ -191,8 +191,12 @@ type Task struct {
 	Generations map[string]uint64 `json:",omitempty"`
 	// Owner is the task whose network namespace the task of a sidecar shares. It never changes.
 	Owner TaskID `json:",omitempty"`
-	// Tied is set if the task waits for a lost or drained node, because it writes to one of Slot.LocalBinds.
+	// Tied is set if the task waits for a lost or drained node, because a bind mount has data that no other node has.
 	Tied bool `json:",omitempty"`
+	// Untied is set if it does not wait although it has volumes, because its successor needs none of their files.
+	Untied bool `json:",omitempty"`
+	// NewFolders are sources of bind mounts that its node creates, because the slot has left no data in them behind.
+	NewFolders []Folder `json:",omitempty"`
 }
 
 // Attempts counts tasks that have ended by themselves.

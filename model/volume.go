@@ -251,10 +251,13 @@ func (t TaskSpec) OnNodeLoss() NodeLossAction {
 	return NodeLossReplace
 }
 
-// OnNodeLoss is TaskSpec.OnNodeLoss, but also knows whether the task's bind mounts are on its node's own disk.
+// OnNodeLoss is TaskSpec.OnNodeLoss, but also knows which of the task's mounts have data.
 func (t *Task) OnNodeLoss() NodeLossAction {
-	if t.Tied {
+	switch {
+	case t.Tied:
 		return NodeLossWait
+	case t.Untied:
+		return NodeLossReplace
 	}
 	return t.Spec.OnNodeLoss()
 }
@@ -278,8 +281,8 @@ func (t TaskSpec) HasData() bool {
 // Pinned reports whether the task's slot keeps its node even if that is not usable.
 func (t TaskSpec) Pinned() bool { return t.HasData() && t.OnNodeLoss() == NodeLossWait }
 
-// Pinned is TaskSpec.Pinned, but also knows whether the task's bind mounts are on its node's own disk.
-func (t *Task) Pinned() bool { return t.Tied || t.Spec.Pinned() }
+// Pinned is TaskSpec.Pinned, but also knows which of the task's mounts have data.
+func (t *Task) Pinned() bool { return t.Tied || (t.Spec.Pinned() && !t.Untied) }
 
 // WritableVolumes returns the names of the lasting volumes that the task may change.
 func (t TaskSpec) WritableVolumes() (names []string) {

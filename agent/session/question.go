@@ -9,7 +9,6 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
 	"github.com/swarmnet/swarmnet/model"
@@ -94,8 +93,11 @@ func (s *Session) fill(ctx context.Context, a *pb.Answer, q *pb.Question) error 
 		a.What = &pb.Answer_Drift{Drift: cfg.Drift(ctx, q.GetDrift())}
 	case uint16(q.GetTunnelPort()) != 0 && cfg.TunnelPortHolder != nil:
 		a.What = &pb.Answer_PortHolder{PortHolder: cfg.TunnelPortHolder(uint16(q.GetTunnelPort()))}
-	case q.GetPaths() != nil:
-		a.What = &pb.Answer_Paths{Paths: hostpath.Find(q.GetPaths(), cfg.VolumeDir)}
+	case q.GetPaths() != nil && cfg.Binds != nil:
+		a.What = &pb.Answer_Paths{Paths: cfg.Binds.Find(q.GetPaths())}
+	case q.GetBinds() != nil && cfg.Binds != nil:
+		reports := cfg.Binds.Refresh(q.GetBinds().GetPaths())
+		a.What = &pb.Answer_Binds{Binds: &pb.BindReports{Reports: wire.BindReportsToProto(reports)}}
 	case q.GetVolumeSizes() != nil && cfg.VolumeSizes != nil:
 		sizes := cfg.VolumeSizes(ctx, q.GetVolumeSizes().GetNames())
 		a.What = &pb.Answer_VolumeSizes{VolumeSizes: &pb.VolumeSizes{Sizes: sizes}}

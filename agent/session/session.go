@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
@@ -72,8 +73,8 @@ type Config struct {
 	VolumeRecord func(model.VolumeCopy)
 	// VolumeSizes answers the question of that name. It may be nil.
 	VolumeSizes func(ctx context.Context, names []string) map[string]uint64
-	// VolumeDir also has the records of the bind mounts for which this node was chosen. It may be empty.
-	VolumeDir string
+	// Binds examines the sources of bind mounts, and passes its reports to Session.Bind. It may be nil.
+	Binds *hostpath.Watcher
 	// CallBack answers the question of that name. It may be nil.
 	CallBack func(context.Context, *pb.CallBackQuestion) error
 	// Images and KeepImage answer the questions of these names. They may be nil.
@@ -106,6 +107,7 @@ type Session struct {
 	manager      string // address of the manager at the other end of the stream
 	outbox       Outbox
 	volumes      inventory.Outbox
+	binds        bindOutbox
 	applied      uint64 // last revision that has been applied
 	resync       bool   // request a complete set
 	ports        []model.DegradedPort

@@ -139,6 +139,7 @@ func (s *Session) begin(addr string, w *pb.Welcome, end context.CancelCauseFunc)
 	s.overdue = 0
 	s.outbox.NewStream()
 	s.volumes.NewStream()
+	s.binds.newStream()
 	s.resync, s.answers = false, nil
 	s.untold = true // even if there is nothing to report, because the managers keep the paths of an earlier daemon
 	s.floatingUntold = s.floating != nil
@@ -209,6 +210,7 @@ func (s *Session) due(acknowledged *uint64) []*pb.AgentMessage {
 		m := &pb.VolumeReports{Reports: wire.VolumeReportsToProto(reports), Complete: complete}
 		out = append(out, &pb.AgentMessage{Message: &pb.AgentMessage_Volumes{Volumes: m}})
 	})
+	out = append(out, s.binds.takeMessages()...)
 	if updates := s.outbox.Next(); updates != nil {
 		m := &pb.TaskStatuses{}
 		for _, u := range updates {
@@ -259,6 +261,9 @@ func (s *Session) receiveAll(st client, save chan<- struct{}, ask func(*pb.Quest
 			continue
 		case *pb.ManagerMessage_Volumes:
 			s.takeVolumeRecords(is.Volumes)
+			continue
+		case *pb.ManagerMessage_WatchBinds:
+			s.watchBinds(is.WatchBinds)
 			continue
 		case *pb.ManagerMessage_Question:
 			ask(is.Question)

@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -71,7 +70,7 @@ func (c Client) PreviewDrain(ctx context.Context, ref string) (Drain, error) {
 			}
 			continue
 		}
-		if note := drainNote(t, spec, d.ref); note != "" && !slices.Contains(d.Notes, note) {
+		if note := drainNote(t, d.ref); note != "" && !slices.Contains(d.Notes, note) {
 			d.Notes = append(d.Notes, note)
 			d.noted[t.SlotName()] = true
 		}
@@ -106,13 +105,12 @@ func (c Client) tasksLeft(ctx context.Context, node string) ([]model.Task, error
 func stopNote(slot, obstacle string) string { return slot + " stops without a successor: " + obstacle }
 
 // drainNote says what a drain means for the data of a task, or returns "".
-func drainNote(t model.Task, service model.ServiceSpec, node string) string {
-	bound := binds.Node(service) != "" // its constraint allows no move
-	if !t.Pinned() && !bound {
+func drainNote(t model.Task, node string) string {
+	if !t.Pinned() {
 		return ""
 	}
 	note := t.WaitsFor(node, "until you make it active again")
-	if uses := t.SpecOn(model.Node{}).LocalVolumes(); uses != nil && !bound {
+	if uses := t.SpecOn(model.Node{}).LocalVolumes(); uses != nil && !t.Tied {
 		note += ", and `swarmnet volume move " + uses[0].Name + " NODE` with its data"
 	}
 	return note

@@ -32,6 +32,7 @@ type manager struct {
 type served struct {
 	feed     dispatcher.Feed
 	volumes  dispatcher.VolumeFeed
+	binds    dispatcher.BindFeed
 	stream   *stream
 	pending  []state.Command // reports that must be proposed
 	taken    uint64
@@ -167,6 +168,7 @@ func (m *manager) sendComplete(ss *served) {
 	set := overWire(m.w, ss.feed.Complete(m.view), wire.AssignmentSetToProto, wire.AssignmentSetFromProto)
 	a := ss.stream.agent
 	ss.stream.tell(a.guard(func() { a.daemon.complete(ss.stream, set) }))
+	m.sendBindPaths(ss)
 }
 
 func (m *manager) sendDelta(ss *served, cost *dispatcher.Cost) {
@@ -175,6 +177,7 @@ func (m *manager) sendDelta(ss *served, cost *dispatcher.Cost) {
 		return
 	}
 	m.sendVolumeRecords(ss)
+	m.sendBindPaths(ss)
 	d, changed := ss.feed.Delta(m.view)
 	cost.Add(d, changed)
 	if !changed {

@@ -3,6 +3,7 @@ package agenda
 import (
 	"slices"
 
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/storage/writers"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
@@ -11,7 +12,8 @@ import (
 // Topic is a part of the state on which a look may depend.
 //
 // A look at a service always depends on the cluster, on the service, on its networks, slots, tasks and endpoints, and
-// on the nodes of its tasks. The same holds for the other services of its network group.
+// on the nodes of its tasks, on its slots' volumes, and on the sources of its bind mounts with their writers. The
+// same holds for the other services of its network group.
 // It names only what it reads beyond that.
 type Topic struct {
 	kind int
@@ -90,12 +92,18 @@ func (c change) topics(r state.Ref) {
 		c.emit(Volumes)
 		both(c, state.Shared.Slot, r, func(sl *model.Slot) {
 			c.wake(sl.Service)
+			if v := c.after.Service(sl.Service); v != nil {
+				c.bindsOf(v)
+			}
 			for _, a := range sl.Addrs {
 				c.emit(Addresses(a.Network))
 			}
 		})
 	case state.KindVolume:
 		c.emit(Volumes)
+		both(c, state.Shared.Volume, r, c.volume)
+	case state.KindBind:
+		both(c, state.Shared.Bind, r, func(b *model.BindSource) { c.bindPath(b.Path) })
 	case state.KindSecret:
 		c.emit(Secrets)
 		both(c, state.Shared.Secret, r, func(s *model.Secret) {
@@ -129,6 +137,33 @@ func (c change) wake(id model.ServiceID) {
 	}
 }
 
+// volume wakes the services of the slots that use a copy, and those that share their folders.
+func (c change) volume(v *model.VolumeCopy) {
+	for sl := range c.after.SlotsOn(v) {
+		c.wake(sl.Service)
+		if service := c.after.Service(sl.Service); service != nil {
+			c.bindsOf(service)
+		}
+	}
+}
+
+// bindPath wakes the services that mount a path, or one above or below it. Their volumes may have to go to their nodes.
+func (c change) bindPath(path string) {
+	c.emit(Volumes)
+	for _, v := range c.after.ServicesByBind(path) {
+		c.wake(v.ID)
+	}
+}
+
+// bindsOf wakes the services that may follow the bind mounts to which a service writes.
+func (c change) bindsOf(v *model.Service) {
+	for _, m := range binds.Watched(v.Spec.Task) {
+		if !m.ReadOnly {
+			c.bindPath(m.Source)
+		}
+	}
+}
+
 func (c change) node(id model.NodeID) {
 	if was, is := c.before.Node(id), c.after.Node(id); was != nil && is != nil && was.Meta.Updated == is.Meta.Updated {
 		c.emit(Acknowledgements)
@@ -142,6 +177,7 @@ func (c change) node(id model.NodeID) {
 
 func (c change) service(v *model.Service) {
 	c.emit(Services)
+	c.bindsOf(v)
 	if v.Spec.Task.HasData() || c.after.NetworkGroup(v) != nil || c.before.NetworkGroup(v) != nil {
 		c.emit(Volumes)
 	}

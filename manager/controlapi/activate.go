@@ -3,7 +3,6 @@ package controlapi
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -95,25 +94,13 @@ func (s *Server) awaitActivation(ctx context.Context, before *state.State, node 
 
 // checkActivation tries the releases on drafts, and asks the node for the sources of the group's bind mounts.
 func (s *Server) checkActivation(ctx context.Context, v *state.State, plan volumeplacement.Activation, n model.Node) error {
-	var rebound []model.Service
 	for _, r := range plan.Releases {
-		if slices.ContainsFunc(rebound, func(svc model.Service) bool { return svc.ID == r.Service }) {
-			continue
-		}
-		var bound []model.Service
-		if svc, _ := v.Service(r.Service); binds.Node(svc.Spec) != "" && binds.Node(svc.Spec) != n.ID {
-			bound = volumeplacement.BindGroup(v, svc)
-		}
-		if _, _, err := planRebind(v, r, bound); err != nil {
+		if _, err := planRelease(v, r); err != nil {
 			return err
 		}
-		rebound = append(rebound, bound...)
 	}
 	for _, t := range plan.Tasks {
-		for _, m := range t.Spec.Mounts {
-			if m.Type != model.MountBind || binds.OfSystem(m.Source) || strings.Contains(m.Source, "{{") {
-				continue
-			}
+		for _, m := range binds.Watched(t.Spec) {
 			// An error leaves no states, and then the task itself tells.
 			found, _ := s.FindPaths(ctx, &pb.FindPathsRequest{Paths: []string{m.Source}, Node: string(n.ID)})
 			if slices.Contains(found.GetNodes()[string(n.ID)].GetStates(), pb.PathState_PATH_STATE_MISSING) {

@@ -10,16 +10,13 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
-	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/fanout"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-const (
-	pathsTimeout = 5 * time.Second // a node may hang on a network file system
-	maxPathBytes = 4096
-)
+const pathsTimeout = 5 * time.Second // a node may hang on a network file system
 
 // PathsFunc asks a node about paths.
 type PathsFunc func(context.Context, model.Node, *pb.FindPathsRequest) (*pb.NodePaths, error)
@@ -31,10 +28,10 @@ type pathsAsker interface {
 
 // FindPaths asks all nodes whether they have paths.
 func (s *Server) FindPaths(ctx context.Context, req *pb.FindPathsRequest) (*pb.FindPathsResponse, error) {
-	bad := func(p string) bool { return !path.IsAbs(p) || len(p) > maxPathBytes }
-	if len(req.GetPaths()) > hostpath.MaxPaths || slices.ContainsFunc(req.GetPaths(), bad) {
+	bad := func(p string) bool { return !path.IsAbs(p) || len(p) > limits.PathBytes }
+	if len(req.GetPaths()) > limits.BindsInReport || slices.ContainsFunc(req.GetPaths(), bad) {
 		return nil, status.Errorf(codes.InvalidArgument, "expected at most %d absolute paths of up to %d bytes",
-			hostpath.MaxPaths, maxPathBytes)
+			limits.BindsInReport, limits.PathBytes)
 	}
 	asker, ok := s.b.(pathsAsker)
 	if !ok {
@@ -50,16 +47,6 @@ func (s *Server) FindPaths(ctx context.Context, req *pb.FindPathsRequest) (*pb.F
 	find, done := asker.NodePaths()
 	defer done()
 	req.Time = timestamppb.Now()
-	out := s.askAboutPaths(ctx, find, nodes, req)
-	if req.GetTestSharing() {
-		end := &pb.FindPathsRequest{Paths: req.GetPaths(), Time: req.GetTime(), EndTest: true}
-		s.askAboutPaths(context.WithoutCancel(ctx), find, nodes, end)
-	}
-	return out, nil
-}
-
-func (s *Server) askAboutPaths(ctx context.Context, find PathsFunc, nodes []model.Node,
-	req *pb.FindPathsRequest) *pb.FindPathsResponse {
 	out := &pb.FindPathsResponse{Nodes: map[string]*pb.NodePaths{}}
 	fanout.Ask(ctx, s.b.View, nodes,
 		fanout.Limits{Timeout: pathsTimeout, Retry: pathsTimeout},
@@ -75,5 +62,5 @@ func (s *Server) askAboutPaths(ctx context.Context, find PathsFunc, nodes []mode
 			}
 			out.Nodes[string(n.ID)] = found
 		})
-	return out
+	return out, nil
 }

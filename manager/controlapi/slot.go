@@ -1,7 +1,6 @@
 package controlapi
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -9,47 +8,11 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet/internal/spec/limits"
-	"github.com/swarmnet/swarmnet/internal/storage/binds"
-	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
-	"github.com/swarmnet/swarmnet/manager/volumeplacement"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
-	"github.com/swarmnet/swarmnet/proto/wire"
 )
-
-func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*pb.Service, error) {
-	v, svc, err := lookUp(ctx, s, (*state.State).FindService, req.GetService())
-	var node model.Node
-	if err == nil && req.GetNode() != "" {
-		node, err = found(v.FindNode(req.GetNode()))
-	}
-	if err != nil {
-		return nil, err
-	}
-	if node.ID == "" {
-		node.ID = volumeplacement.In(v).ImportNode(new(svc.NextTask(req.GetSlot())))
-	}
-	asked := state.ReleaseSlot{Service: svc.ID, Slot: req.GetSlot(), Node: node.ID, Stop: req.GetStop()}
-	if binds.Node(svc.Spec) != "" {
-		return s.releaseBound(ctx, v, svc, asked)
-	}
-	release, says, err := scheduler.PlanRelease(v, asked)
-	if err != nil {
-		return nil, status.Error(codes.FailedPrecondition, err.Error())
-	}
-	if release != nil {
-		if v, _, err = s.write(ctx, release); err != nil {
-			return nil, err
-		}
-	}
-	s.recordFolders(ctx, svc.Spec, node.ID, "")
-	m := serviceNow(v, svc)
-	m.Status.Warnings = s.recent.WithNames(says)
-	return m, nil
-}
 
 func (s *Server) RebalanceServices(ctx context.Context,
 	req *pb.RebalanceServicesRequest) (*pb.RebalanceServicesResponse, error) {
@@ -105,26 +68,4 @@ func toRebalance(v *state.State, refs []string) (ids []model.ServiceID, err erro
 		}
 	}
 	return ids, nil
-}
-
-// FindRoom returns the nodes that could run some new services together.
-func (s *Server) FindRoom(ctx context.Context, req *pb.FindRoomRequest) (*pb.FindRoomResponse, error) {
-	all := slices.Concat(req.GetPlaced(), req.GetServices())
-	if len(all) > limits.Companions {
-		return nil, status.Errorf(codes.InvalidArgument, "expected at most %d services", limits.Companions)
-	}
-	specs, err := ordered.Convert(all, wire.ServiceSpecFromProto)
-	for _, spec := range specs {
-		err = cmp.Or(err, limits.Service(spec).Check())
-	}
-	if err != nil {
-		return nil, malformed(err)
-	}
-	v, err := s.read(ctx)
-	if err != nil {
-		return nil, err
-	}
-	placed := len(req.GetPlaced())
-	nodes := scheduler.FindRoom(state.NewDraft(v, time.Now()), specs[placed:], specs[:placed])
-	return &pb.FindRoomResponse{Nodes: ordered.Map(nodes, func(id model.NodeID) string { return string(id) })}, nil
 }

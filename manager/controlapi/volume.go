@@ -4,12 +4,12 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/manager/fanout"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -146,9 +146,15 @@ func (s *Server) createWithCompanions(ctx context.Context, svc model.Service, re
 		}
 	}
 	if companions != nil {
+		paths := binds.Paths(svc.Spec.Task) // the nodes report those of new services only later
+		for _, c := range companions {
+			for path, compared := range binds.Paths(c.Task) {
+				paths[path] = paths[path] || compared
+			}
+		}
 		s.placing.Lock()
 		defer s.placing.Unlock()
-		if reserve := scheduler.PlanFirstUse(s.b.View(), svc, companions, time.Now()); reserve != nil {
+		if reserve := scheduler.PlanFirstUse(s.draftWithReports(ctx, s.b.View(), paths), svc, companions); reserve != nil {
 			further = append(further, reserve)
 		}
 	}

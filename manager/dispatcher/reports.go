@@ -27,6 +27,7 @@ type reportQueue struct {
 	// queued, the state may lag behind it, so later ones are always queued.
 	queuedPorts, queuedFloating bool
 	volumeFeed                  VolumeFeed // used in volumes.go
+	bindFeed                    BindFeed   // used in binds.go
 
 	mu             sync.Mutex
 	pending        []state.Command
@@ -37,7 +38,7 @@ type reportQueue struct {
 func newReportQueue(b Backend, node model.NodeID, epoch uint64) *reportQueue {
 	return &reportQueue{
 		backend: b, node: node, epoch: epoch, committedCount: make(chan uint64, 1), wake: make(chan struct{}, 1),
-		volumeFeed: VolumeFeed{Node: node, Epoch: epoch},
+		volumeFeed: VolumeFeed{Node: node, Epoch: epoch}, bindFeed: BindFeed{Node: node, Epoch: epoch},
 	}
 }
 

@@ -135,6 +135,9 @@ func (ss *session) serve(ctx context.Context) error {
 	if err := ss.computeAndSend(ctx, ss.completeMessage); err != nil {
 		return err
 	}
+	if err := ss.sendBindPaths(); err != nil {
+		return err
+	}
 	deadline := lag.NewTimer(ss.messageTimeout()) // it fires later while this process is overloaded
 	defer deadline.Stop()
 	handle := func(m *pb.AgentMessage) error {
@@ -163,6 +166,12 @@ func (ss *session) serve(ctx context.Context) error {
 		case <-nextRound:
 			_, nextRound = ss.server.rounds.current()
 			if err := ss.sendVolumeRecords(); err != nil { // decisions about its volumes
+				return err
+			}
+			if err := ss.sendBindPaths(); err != nil {
+				return err
+			}
+			if err := ss.reports.repeatPristine(); err != nil {
 				return err
 			}
 			if err := ss.computeAndSend(ctx, ss.deltaMessage); err != nil {
@@ -197,6 +206,8 @@ func (ss *session) handleMessage(ctx context.Context, m *pb.AgentMessage) error 
 			return err
 		}
 		return ss.sendVolumeRecords()
+	case m.GetBinds() != nil:
+		return ss.reports.addBinds(m.GetBinds())
 	case m.GetResync() != nil:
 		return ss.computeAndSend(ctx, ss.completeMessage)
 	case m.GetAnswer() != nil:

@@ -35,6 +35,9 @@ type VolumeFeed struct {
 	stored          map[string]storedVolume // by name, for each volume that the node has
 	hasCompleteList bool                    // the node has sent its complete list
 
+	// leftOut has the last reports with Pristine from below model.DataLevel, where the log leaves that field out.
+	leftOut map[string]model.VolumeReport
+
 	// mark is the state's position at the last call of Records. toCompare has the volumes to compare at the next call.
 	mark      state.Mark
 	toCompare map[string]bool
@@ -53,6 +56,7 @@ func (f *VolumeFeed) Take(s *state.State, reports []model.VolumeReport, complete
 	if f.stored == nil {
 		f.stored = map[string]storedVolume{}
 		f.toCompare = map[string]bool{}
+		f.leftOut = map[string]model.VolumeReport{}
 	}
 	var changed []model.VolumeReport
 	for _, r := range reports {
@@ -71,6 +75,10 @@ func (f *VolumeFeed) Take(s *state.State, reports []model.VolumeReport, complete
 		}
 		r.Writer = fmt.Sprintf("%.128s", r.Writer) // truncates it
 		r.Branch = fmt.Sprintf("%.256s", r.Branch)
+		delete(f.leftOut, r.Name)
+		if r.Pristine && s.Level() < model.DataLevel {
+			f.leftOut[r.Name] = r
+		}
 		// Give the record the report's decisions, so that only the other fields, which describe the files, can differ.
 		filesDiffer := record.WithDecisionsOf(r) != r
 		hasLaterDecision := r.LastDecision() > record.LastDecision()
@@ -162,6 +170,15 @@ func (r *reportQueue) addVolumes(m *pb.VolumeReports) error {
 		return r.enqueue(cmds, noStatusMessage)
 	}
 	return nil
+}
+
+// repeatPristine queues the reports of pristine volumes again, once the cluster's level lets the log store them whole.
+func (r *reportQueue) repeatPristine() error {
+	f, s := &r.volumeFeed, r.backend.View()
+	if len(f.leftOut) == 0 || s.Level() < model.DataLevel {
+		return nil
+	}
+	return r.enqueue(f.Take(s, slices.Collect(maps.Values(f.leftOut)), false), noStatusMessage)
 }
 
 // VolumeNeeds tells the calling node which of its volumes services need.

@@ -113,10 +113,13 @@ func (in Input) fix(s model.Service, t *model.Task, why model.Cause) string {
 		return "upgrade a node"
 	case model.CauseClone:
 		return "if the node is not a clone, " + command("swarmnet", "node", "confirm", "NODE")
+	case model.CauseBindLacking:
+		return "copy the source of its bind mount to another node"
 	case model.CauseVolumeLost:
 		return cmp.Or(why.Advice, "mount the volume's disk; or "+
 			command("swarmnet", "volume", "forget", cmp.Or(why.Subject, "VOLUME"))+" lets the task start empty")
-	case model.CauseNetworkFull, model.CauseAwaitsNode, model.CauseAwaitsUser, model.CauseVolumeMoves:
+	case model.CauseNetworkFull, model.CauseAwaitsNode, model.CauseAwaitsUser, model.CauseVolumeMoves,
+		model.CauseUnmounted:
 		return why.Advice
 	}
 	return ""

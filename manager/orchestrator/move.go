@@ -4,10 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -80,7 +80,7 @@ func hasExitedAndLingers(t *model.Task) bool {
 // mustEndBeforeSuccessor reports whether a move is stop-first, whatever the update order. The successor may still get
 // its node and its image while the task runs.
 func (s *servicePlanner) mustEndBeforeSuccessor(t *model.Task) bool {
-	isVolume := func(m model.Mount) bool { return m.Type == model.MountVolume }
+	isVolume := func(m model.Mount) bool { return m.Type == model.MountVolume && !(m.Anonymous() && m.Scratch()) }
 	// The volume may be on a server, and two nodes cannot tell whether their tasks write to the same files.
 	hasVolumeData := t.Spec.HasData() && slices.ContainsFunc(t.Spec.Mounts, isVolume)
 	replaceable := t.OnNodeLoss() == model.NodeLossReplace // its spec allows a second task beside it
@@ -93,8 +93,7 @@ func (s *servicePlanner) mustEndBeforeSuccessor(t *model.Task) bool {
 //   - a pinned task, whose slot waits for the node with its data;
 //   - a job, and a task whose sidecar must not run twice.
 func (s *servicePlanner) mustStopBeforePlacement(t *model.Task) bool {
-	hasDataOnLocalDisk := t.Spec.HasData() && (binds.Written(t.Spec) != nil || t.Spec.LocalVolumes() != nil)
-	return hasDataOnLocalDisk || t.Pinned() || s.Spec.Mode.IsJob() || s.hasExclusiveSidecar()
+	return volumeplacement.MayHaveLocalData(t.Spec) || t.Pinned() || s.Spec.Mode.IsJob() || s.hasExclusiveSidecar()
 }
 
 // moveTask gives a successor to a task that must leave its node, when it is the slot's turn. It reports whether it has.

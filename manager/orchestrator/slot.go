@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -81,7 +82,7 @@ func (s *servicePlanner) wouldStartEarly(t *model.Task) bool {
 // prepared without them, and gets them later.
 func (s *servicePlanner) mayStopFor(old, next *model.Task) bool {
 	switch {
-	case old.Status.State.Terminal():
+	case old.Status.State.Terminal(), scheduler.AwaitsLastWrites(next):
 		return true
 	case s.orderFor(old) == model.StartFirst:
 		return s.serves(next) || awaitsOldTasksVolume(next)

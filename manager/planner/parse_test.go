@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/ipam"
 	"github.com/swarmnet/swarmnet/manager/allocator"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
@@ -149,7 +150,7 @@ func (c *cluster) serviceSpec(spec model.ServiceSpec, args map[string][]string) 
 				}
 			}
 		case "constraint":
-			spec.Task.Placement.Constraints = vals
+			spec.Task.Placement.Constraints = ordered.Map(vals, withID)
 		case "spread":
 			spec.Task.Placement.Spread = vals
 		case "reserve-cpus":
@@ -170,8 +171,14 @@ func (c *cluster) serviceSpec(spec model.ServiceSpec, args map[string][]string) 
 					m.Volume = &model.VolumeOptions{Type: "nfs", Device: "server:/" + source}
 				}
 				m.Source, m.ReadOnly = strings.CutSuffix(source, ":ro")
-				if k == "bind" {
+				if source, target, ok := strings.Cut(m.Source, "@"); ok {
+					m.Source, m.Target = source, target
+				}
+				if strings.HasPrefix(m.Source, "/") {
 					m.Type = model.MountBind
+				}
+				if m.Source == "anonymous" {
+					m.Source = spec.AnonymousVolumeName(m.Target)
 				}
 				spec.Task.Mounts = append(spec.Task.Mounts, m)
 			}
@@ -200,7 +207,7 @@ func (c *cluster) serviceSpec(spec model.ServiceSpec, args map[string][]string) 
 			spec.Labels = map[string]string{}
 			for _, label := range vals {
 				key, value, _ := strings.Cut(label, ":")
-				spec.Labels[key] = value
+				spec.Labels[key] = withID(value)
 			}
 		case "keep-addresses":
 			spec.KeepAddresses = vals[0] == "yes"
@@ -429,3 +436,6 @@ func (c *cluster) setInternal(n model.Network, internal bool) state.Command {
 	}
 	return cmd
 }
+
+// withID replaces N1 by the id of node n1.
+func withID(text string) string { return strings.ReplaceAll(text, "N1", string(nodeID("n1"))) }

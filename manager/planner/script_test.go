@@ -50,6 +50,7 @@ type cluster struct {
 	leaderSince time.Time
 	follower    Follower
 	recent      *volumeplacement.Recent
+	disks       disks
 }
 
 // logged is a log entry with its results and changes.
@@ -182,13 +183,13 @@ func (c *cluster) agents() bool {
 			case want == model.TaskPreparing && image != "":
 				status.Message = model.ReadyMessage
 			}
-			onOwnDisk := func(m model.Mount) bool { return strings.HasPrefix(m.Source, "/local/") }
-			status.LocalBinds = status.State == model.TaskRunning && slices.ContainsFunc(t.Spec.Mounts, onOwnDisk)
 			if status.State > t.Status.State && !t.Status.State.Terminal() {
+				status = c.useBinds(t, status)
 				cmds = append(cmds, state.UpdateTaskStatus{Task: t.ID, Node: n.ID, Epoch: n.Epoch, Status: status})
 			}
 		}
 	}
+	cmds = append(c.bindReports(c.s.BindPaths()), cmds...)
 	if len(cmds) > 0 {
 		if _, err := c.propose(cmds...); err != nil {
 			c.t.Fatal(err)
@@ -319,6 +320,9 @@ func (c *cluster) command(d *datadriven.TestData) string {
 	if lines, known := c.volumeCommand(verb, name, args); known {
 		return strings.Join(append(lines, ""), "\n")
 	}
+	if lines, known := c.bindCommand(d, name, args); known {
+		return strings.Join(append(lines, ""), "\n")
+	}
 	if show := c.show(verb, name); show != nil {
 		return strings.Join(show, "\n") + "\n"
 	}
@@ -389,6 +393,10 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 			n, _ := strconv.Atoi(v[0])
 			spec.TaskHistory = uint32(n)
 		}
+		if v := args["level"]; v != nil {
+			level, _ := strconv.Atoi(v[0])
+			c.agentLevel = uint32(level)
+		}
 		if has("old") {
 			c.agentLevel = 10 // before networks could change their settings
 		}
@@ -429,11 +437,7 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 			release.Node = nodeID(to[0])
 		}
 		release.Stop = args["stop"] != nil
-		cmd, _, err := scheduler.PlanRelease(c.s, release)
-		if cmd == nil {
-			return nil, err
-		}
-		return []state.Command{cmd}, nil
+		return c.release(release)
 	case "forget":
 		return []state.Command{state.ForgetVolume{Name: name, Node: nodeID(args["on"][0])}}, nil
 	case "volume", "import":

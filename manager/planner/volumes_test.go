@@ -11,13 +11,14 @@ import (
 )
 
 // volumeReport returns a node's report for "import NAME on=NODE", or for "volume NAME on=NODE". That volume is empty,
-// unless by=WRITER has just ended. Further arguments are writing, missing, lost and remote.
+// unless by=WRITER has just ended. Further arguments are writing, missing, lost, remote and pristine.
 func (c *cluster) volumeReport(name string, args map[string][]string, imported bool) state.Command {
 	n, _ := c.s.Node(nodeID(args["on"][0]))
 	r := model.VolumeReport{Name: name, Imported: imported}
 	_, r.Missing = args["missing"]
 	_, r.Writing = args["writing"]
 	_, r.Remote = args["remote"]
+	_, r.Pristine = args["pristine"]
 	if _, lost := args["lost"]; lost {
 		r.Loss = uint64(c.now.UnixNano())
 	}

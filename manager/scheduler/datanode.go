@@ -109,7 +109,7 @@ func (p *planner) placeOnDataNode(t *model.Task, location volumeplacement.Home) 
 	}
 	temporary, why := p.checkDataNode(t, g, n)
 	// A temporary obstacle gives a plain "waiting". But a pinned task whose node is disconnected gets advice, below.
-	waitsBriefly := temporary && (n.Status.State == model.NodeReady || !t.Pinned())
+	waitsBriefly := temporary && (n.Status.State == model.NodeReady || !p.finder.Pinned(t))
 	switch {
 	case why == nil:
 		p.assignAndCount(g, t, i)
@@ -140,8 +140,9 @@ func (p *planner) checkDataNode(t *model.Task, g *specGroup, n *model.Node) (tem
 		return false, model.CauseConstraints.Errorf("it does not meet the constraints")
 	}
 	why = p.checkFit(t, i)
-	// A lost volume stays lost, even if the node reconnects or an old task ends.
-	lacksData := model.CauseOf(why).Code == model.CauseVolumeLost
+	// Missing data stays missing, even if the node reconnects or an old task ends.
+	lacksData := slices.Contains([]model.CauseCode{model.CauseVolumeLost, model.CauseBindLacking, model.CauseUnmounted},
+		model.CauseOf(why).Code)
 	temporary = p.mayFitSoon(t, n) && !lacksData
 	return temporary, why
 }

@@ -8,6 +8,7 @@
 //   - A sidecar goes to the node of its owner, and the owner needs a node that suits all its sidecars (sidecars.go).
 //   - A task with data goes to the node that has the data. If that node cannot take it, the task waits, unless it may
 //     fail over or a user has released its slot (datanode.go).
+//   - A task with bind mounts needs a node that has their sources, with the right files (binds.go).
 //
 // Tasks that an owner or data ties to a node are placed first, so that others do not take their room.
 //
@@ -18,6 +19,7 @@
 //  1. The node is not cut off from the others.
 //  2. Tasks of the same service and spec version have recently failed less on it (failures.go).
 //  3. It has no severe condition, such as a full disk (conditions.go).
+//     After that, it suits the task's bind mounts better (binds.go).
 //  4. It has no mild condition, such as low disk space. But a node that has one wins if only the other node already
 //     has a replica of the service.
 //  5. Its zone has fewer tasks of the service, and then the node itself (spread.go).

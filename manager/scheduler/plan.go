@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/manager/volumeplacement"
@@ -42,7 +43,7 @@ func Follow(a *agenda.Agenda) {
 		// Look evaluates a service, and remembers in w what must change for it to be due again.
 		pass.Look(t.Service, func(w *agenda.Wait) {
 			p.watchInputs(w, t)
-			handled = p.holdForOtherWriter(t) || p.placeIfTied(t)
+			handled = p.holdForOtherWriter(t) || p.holdForBindReports(t) || p.placeIfTied(t)
 		})
 		if !handled {
 			remaining = append(remaining, t)
@@ -62,7 +63,7 @@ func (p *planner) watchInputs(w *agenda.Wait, t *model.Task) {
 	if agenda.TakesRoom(t) {
 		w.On(agenda.Room)
 	}
-	if t.Spec.HasData() {
+	if t.Spec.HasData() || binds.Watched(t.Spec) != nil {
 		w.On(agenda.Volumes)
 	}
 	if isOwnerOrSidecar(p.view, t) {
@@ -126,8 +127,9 @@ type planner struct {
 	nodeNumbers map[model.NodeID]int
 	usage       []state.Usage
 	specGroups  map[specGroupKey]*specGroup
+	binds       bindsCache
 	// roomSetAside has, by node, the reservations of tasks that are not assigned yet, but will be. These are the sidecars
-	// of the owners that this pass has assigned or, in FindRoom, the tasks of new services.
+	// of the owners that this pass has assigned or, in PlanBinds, the tasks of new services.
 	roomSetAside []model.Resources
 }
 
@@ -238,7 +240,7 @@ func (p *planner) place(t *model.Task) {
 	if p.placeByData(t) { // an earlier task of this pass may have given it a data node
 		return
 	}
-	if g.noNodeErr == nil {
+	if g.noNodeErr == nil || binds.Watched(t.Spec) != nil { // bind mounts may need another node in each slot
 		if p.placeWhere(t, anyNode) {
 			return
 		}
@@ -257,9 +259,12 @@ func (p *planner) placeWhere(t *model.Task, accept func(node int) bool) bool {
 }
 
 // assignAndCount assigns a task, and adds it to the load of its group. A pinned slot whose data is on that node has
-// been counted already.
+// been counted already. It also returns true if the task waits for the end of its predecessor instead.
 func (p *planner) assignAndCount(g *specGroup, t *model.Task, node int) bool {
 	id, alreadyCounted := p.nodes[node].ID, false
+	if p.holdForLastWrites(t, id) {
+		return true
+	}
 	if g.pinnedSlots != nil {
 		slot, _ := p.draft.View().Slot(t.Service, t.Slot)
 		alreadyCounted = slot.Node == id
@@ -288,7 +293,7 @@ func (p *planner) recordReason(t *model.Task, why error) {
 func (p *planner) bestNode(t *model.Task, g *specGroup, accept func(node int) bool) int {
 	best := noNode
 	for _, i := range g.matchingNodes {
-		if (best == noNode || p.isBetter(g, i, best)) && accept(i) && p.checkFitAwayFromData(t, g, i) == nil {
+		if (best == noNode || p.suitsBetter(t, g, i, best)) && accept(i) && p.checkFitAwayFromData(t, g, i) == nil {
 			best = i
 		}
 	}
@@ -297,10 +302,11 @@ func (p *planner) bestNode(t *model.Task, g *specGroup, accept func(node int) bo
 
 func (p *planner) assign(t *model.Task, node int) bool {
 	id := p.nodes[node].ID
+	newFolders := p.bindsOf(t).NewFolders(id)
 	if t.Spec.HasData() {
 		p.recordCurrentCopies(t, id)
 	}
-	if p.draft.Do(state.AssignTask{Task: t.ID, Node: id}).Err != nil {
+	if p.draft.Do(state.AssignTask{Task: t.ID, Node: id, NewFolders: newFolders}).Err != nil {
 		return false
 	}
 	p.usage[node] = p.draft.View().Usage(id)

@@ -1,7 +1,6 @@
 package scheduler
 
 import (
-	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -9,6 +8,9 @@ import (
 func (p *planner) checkFit(t *model.Task, node int) error {
 	n := p.nodes[node]
 	if why := p.draft.View().CheckFit(*t, *n); why != nil {
+		return why
+	}
+	if why := p.bindsOf(t).Check(n.ID); why != nil {
 		return why
 	}
 	return p.checkRoom(node, t)
@@ -27,7 +29,7 @@ func (p *planner) checkRoom(node int, tasks ...*model.Task) error {
 	capacity := n.Description.Resources
 	reserved := p.usage[node].Reserved
 	isSidecar := tasks[0].Owner != ""
-	// roomSetAside is for tasks that have no node yet: the sidecars of assigned owners or, in FindRoom, new services.
+	// roomSetAside is for tasks that have no node yet: the sidecars of assigned owners or, in PlanBinds, new services.
 	if !isSidecar { // a sidecar's own room is part of it
 		reserved = addResources(reserved, p.roomSetAside[node])
 	}
@@ -55,47 +57,4 @@ func (p *planner) checkRoom(node int, tasks ...*model.Task) error {
 		return model.CauseNoMemory.Errorf("too little memory left to reserve %d MiB", (needed.MemoryBytes-1)>>20+1)
 	}
 	return nil
-}
-
-// FindRoom returns the nodes that could each run all tasks of some new services now. earlier are other new services,
-// which take their room first. No node is given for them, so they count on every node where they fit. Nodes with a
-// condition, such as a full disk, are returned only if there are no others.
-func FindRoom(d *state.Draft, services, earlier []model.ServiceSpec) []model.NodeID {
-	p := newPlanner(d)
-	var healthy, withCondition []model.NodeID
-	for i, n := range p.nodes {
-		for _, s := range earlier {
-			p.setRoomAside(s, i) // one that does not fit takes no room
-		}
-		allFit := true
-		for _, s := range services {
-			allFit = allFit && p.setRoomAside(s, i)
-		}
-		switch {
-		case !allFit:
-			continue
-		case len(n.Conditions()) > 0:
-			withCondition = append(withCondition, n.ID)
-		default:
-			healthy = append(healthy, n.ID)
-		}
-	}
-	if healthy != nil {
-		return healthy
-	}
-	return withCondition
-}
-
-// setRoomAside reserves the resources for all replicas of a new service on a node, and reports whether they fit.
-func (p *planner) setRoomAside(s model.ServiceSpec, node int) bool {
-	// One task in the first slot stands for all replicas, with the sum of their reservations.
-	t := &model.Task{ServiceName: s.Name, Slot: 1, Spec: s.Task, Ports: s.Ports, Desired: model.DesireRunning}
-	needed := &t.Spec.Resources.Reservations
-	needed.NanoCPUs *= uint64(max(s.Replicas, 1))
-	needed.MemoryBytes *= uint64(max(s.Replicas, 1))
-	if !s.Task.Placement.Matcher()(*p.nodes[node]) || p.checkFit(t, node) != nil {
-		return false
-	}
-	p.roomSetAside[node] = addResources(p.roomSetAside[node], *needed)
-	return true
 }

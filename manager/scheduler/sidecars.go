@@ -167,7 +167,7 @@ func (p *planner) nodeForGroup(all []member) int {
 	}
 	best := noNode
 	for _, i := range nodes {
-		if best == noNode || p.isBetter(g, i, best) {
+		if best == noNode || p.suitsBetter(owner, g, i, best) {
 			best = i
 		}
 	}

@@ -27,9 +27,8 @@ func PlanRelease(v *state.State, c state.ReleaseSlot) (state.Command, []string, 
 
 // PlanFirstUse returns a command to propose together with the creation of a service. It reserves a node for the
 // service's new volumes. That node also suits companions: services that may share them, but do not exist yet. The
-// command is nil if there is nothing to reserve.
-func PlanFirstUse(v *state.State, s model.Service, companions []model.ServiceSpec, now time.Time) state.Command {
-	d := state.NewDraft(v, now)
+// command is nil if there is nothing to reserve. It changes the draft, which must never be proposed.
+func PlanFirstUse(d *state.Draft, s model.Service, companions []model.ServiceSpec) state.Command {
 	followsOwner := s.Spec.Task.SidecarOf() != ""
 	if followsOwner || s.Spec.SpreadsVolumes() { // the owner chooses the node, or each node has its own volumes
 		return nil
@@ -44,7 +43,7 @@ func PlanFirstUse(v *state.State, s model.Service, companions []model.ServiceSpe
 		}
 		id := model.DeriveID("companion", string(s.ID), strconv.Itoa(i))
 		// A rejection is ignored here. The client gets it when it stores that service.
-		d.Do(state.CreateService{Service: standInFor(v, c, id, s.Spec.Task.Image())})
+		d.Do(state.CreateService{Service: standInFor(d.View(), c, id, s.Spec.Task.Image())})
 	}
 	p := newPlanner(d)
 	t := new(s.NextTask(1)) // the task of the first slot
@@ -69,6 +68,11 @@ func standInFor(v *state.State, c model.ServiceSpec, id, image string) model.Ser
 	spec.Task.NetworkMode = c.Task.NetworkMode
 	spec.Task.Resources = c.Task.Resources
 	spec.Task.Container = &model.Container{Image: image, CDIDevices: c.Task.CDIDevices()}
+	if c.Task.Container != nil {
+		spec.Task.Container.Devices = c.Task.Container.Devices
+	}
+	spec.Labels = c.Labels
+	spec.Task.NodeLoss = c.Task.NodeLoss
 	spec.Task.Mounts = c.Task.Mounts
 	spec.Task.Placement = c.Task.Placement
 	for _, att := range c.Networks {

@@ -235,6 +235,9 @@ func (c RemoveNode) apply(x *tx) *Rejection {
 	for _, v := range slices.Collect(x.s.Shared().VolumesByNode(n.ID)) {
 		x.putVolume(*v)
 	}
+	for _, b := range slices.Collect(x.s.Shared().BindsByNode(n.ID)) {
+		remove[model.BindSource](x, b.ID)
+	}
 	// Replace the cluster's keys, so that the removed node is shut out.
 	x.rotateTunnelKeys()
 	x.expireGossipKeys()

@@ -85,7 +85,7 @@ func (c CreateTask) apply(x *tx) *Rejection {
 		t.ServiceLabels = v.Spec.Labels
 	}
 	t.Status = model.TaskStatus{State: model.TaskNew, At: x.m.At}
-	t.Tied = x.s.IsTied(&t)
+	t.Tied = x.s.TiedBySlot(&t)
 	put(x, t)
 	x.result.ID = string(t.ID)
 	return nil
@@ -216,6 +216,7 @@ func (c AssignTask) apply(x *tx) *Rejection {
 		return r
 	}
 	t.Status = model.TaskStatus{State: model.TaskAssigned, At: x.m.At}
+	t.NewFolders = c.NewFolders
 	put(x, t)
 	for _, e := range x.s.endpointsOf(t.ID) {
 		e.Node = n.ID

@@ -9,7 +9,18 @@ import (
 )
 
 // A spec does not tell whether a bind mount is on a node's own disk or on a server. The node of a task reports that,
-// and the slot keeps it for the next tasks. That report needs model.LocalBindsLevel, so no older entry ties a task.
+// and the slot keeps it for the next tasks. That report needs model.LocalBindsLevel, so no older entry ties a task. At
+// that level, it alone sets Task.Tied. From model.DataLevel on, the orchestrator does, because it also knows the files.
+
+func (c TieTask) apply(x *tx) *Rejection {
+	t, r := x.task(c.Task)
+	if r == nil && (t.Tied != c.Tied || t.Untied != c.Untied) {
+		t.Tied = c.Tied
+		t.Untied = c.Untied
+		put(x, t)
+	}
+	return r
+}
 
 // writableBinds returns the sources of the bind mounts that a task may change.
 func writableBinds(t model.TaskSpec) (sources []string) {
@@ -21,12 +32,12 @@ func writableBinds(t model.TaskSpec) (sources []string) {
 	return sources
 }
 
-// IsTied returns the value of Task.Tied for a task, which need not exist yet.
-func (s *State) IsTied(t *model.Task) bool {
+// TiedBySlot returns the value of Task.Tied below model.DataLevel, and false from there on. The task need not exist yet.
+func (s *State) TiedBySlot(t *model.Task) bool {
 	loss := t.Spec.NodeLoss
 	userHasDecided := loss.Action != model.NodeLossDefault && !loss.Implied
 	sources := writableBinds(t.Spec)
-	if sources == nil || userHasDecided {
+	if sources == nil || userHasDecided || s.Level() >= model.DataLevel {
 		return false
 	}
 	sl, _ := s.Slot(t.Service, t.Slot)
@@ -52,10 +63,13 @@ func (x *tx) recordLocalBinds(t model.Task) {
 	x.tieTasks(x.s.TasksBySlot(t.Service, t.Slot))
 }
 
-// tieTasks brings Task.Tied up to date.
+// tieTasks brings Task.Tied up to date, below model.DataLevel.
 func (x *tx) tieTasks(tasks iter.Seq[model.Task]) {
+	if x.s.Level() >= model.DataLevel {
+		return
+	}
 	for _, t := range slices.Collect(tasks) {
-		if tied := x.s.IsTied(&t); tied != t.Tied {
+		if tied := x.s.TiedBySlot(&t); tied != t.Tied {
 			t.Tied = tied
 			put(x, t)
 		}

@@ -104,7 +104,12 @@ func everyCommand() []Command {
 		SetUpdateStatus{service, 2, model.UpdateStatus{State: model.UpdatePaused, Started: epoch, Message: "m"}},
 		CreateTask{model.Task{ID: task, Service: service, Slot: 1, SpecVersion: 1, Spec: svcSpec.Task, NotBefore: epoch}},
 		AllocateTask{task, []model.Endpoint{{ID: "e", Network: network, Task: task, MAC: model.MAC{2}, Addrs: []netip.Prefix{netip.MustParsePrefix("10.0.0.4/24")}, DefaultRoute: true}}},
-		AssignTask{task, node},
+		AssignTask{task, node, []model.Folder{{Path: "/srv", Owner: model.FolderOwner{UID: 1, GID: 2, Mode: 0o40700}}}},
+		TieTask{task, true, true},
+		ReportBinds{node, 3, []model.BindReport{{
+			Path: "/srv", State: model.BindFilled, Remote: true, Storage: "s", Digest: "d", Chosen: epoch, LeftFor: "n2",
+			Owner: model.FolderOwner{UID: 1, GID: 2, Mode: 0o40700},
+		}}, []string{"/old"}},
 		SetDesired{task, model.DesireShutdown, "why", true, "updated"},
 		UpdateTaskStatus{task, model.TaskStatus{State: model.TaskFailed, At: epoch, ExitCode: 1, PID: 5}, node, 2, true},
 		SetTaskMessage{task, "why", model.CauseNoNode.Of("constraints")},
@@ -122,7 +127,7 @@ func TestBatchRoundTrip(t *testing.T) {
 	for _, c := range in.Commands {
 		seen[reflect.TypeOf(c)] = true
 	}
-	if len(seen) != len(in.Commands) || len(seen) != 78 {
+	if len(seen) != len(in.Commands) || len(seen) != 80 {
 		t.Fatalf("%d kinds of commands in %d commands: list every kind once", len(seen), len(in.Commands))
 	}
 	in.Commands = append(in.Commands, UpdateCluster{model.DefaultClusterSpec(), 7}) // with a version, it is another message

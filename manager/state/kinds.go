@@ -20,6 +20,7 @@ const (
 	KindSlot      Kind = "slot"
 	KindFloating  Kind = "address"
 	KindVolume    Kind = "volume"
+	KindBind      Kind = "bind"
 	KindImage     Kind = "image"
 	KindSecret    Kind = "secret" // configs and logins are stored as such, too; their events have their own kinds
 )
@@ -38,6 +39,7 @@ type objects struct {
 	floating   table[*item[model.FloatingAddress]]
 	volumes    table[*item[model.VolumeCopy]]
 	imageTags  table[*item[model.ImageTag]]
+	binds      table[*item[model.BindSource]]
 }
 
 // storedKinds describes the stored kinds, in the order of a snapshot. Networks precede the objects that hold their
@@ -131,5 +133,12 @@ var storedKinds = []kind{
 		idAndMeta:   func(v *model.ImageTag) (string, *model.Meta) { return v.ID, &v.Meta },
 		displayName: func(v model.ImageTag) string { return v.Name },
 		eventFields: []string{"Loads", "Readers"},
+	},
+	&kindOf[model.BindSource, *pb.BindSource]{
+		name: KindBind, toProto: wire.BindSourceToProto, fromProto: wire.BindSourceFromProto,
+		table:        func(s *State) *table[*item[model.BindSource]] { return &s.binds },
+		idAndMeta:    func(v *model.BindSource) (string, *model.Meta) { return v.ID, &v.Meta },
+		displayName:  func(v model.BindSource) string { return v.Path },
+		indexEntries: bindEntries,
 	},
 }

@@ -54,7 +54,7 @@ func populated(t testing.TB) *State {
 		CreateTask{newTask("task", 1)},
 		CreateTask{newTask("task2", 2)},
 		AllocateTask{id[model.TaskID]("task"), []model.Endpoint{newEndpoint("task", "10.0.1.3/28")}},
-		AssignTask{id[model.TaskID]("task"), id[model.NodeID]("n")},
+		AssignTask{id[model.TaskID]("task"), id[model.NodeID]("n"), nil},
 	)
 }
 
@@ -95,7 +95,7 @@ func TestRefusals(t *testing.T) {
 		{ep(func(e *model.Endpoint) { e.MAC = model.MAC{} }), InvalidArgument, "needs a MAC"},
 		{ep(func(e *model.Endpoint) { e.Network = "x" }), NotFound, "network x does not exist"},
 		{AllocateTask{Task: id[model.TaskID]("task2")}, InvalidArgument, "needs an endpoint"},
-		{AssignTask{id[model.TaskID]("task2"), id[model.NodeID]("n")}, 0, ""},
+		{AssignTask{id[model.TaskID]("task2"), id[model.NodeID]("n"), nil}, 0, ""},
 		{CreateTask{newTask("other", 1)}, AlreadyExists, "is there already"},
 		{AllocateNodeIngress{id[model.NodeID]("n2"), []netip.Prefix{netip.MustParsePrefix("10.0.0.2/24")}}, FailedPrecondition, "held by node n1 (ingress)"},
 		{RemoveNode{id[model.NodeID]("n"), true}, FailedPrecondition, "demote it first"},

@@ -24,6 +24,9 @@ func (s *State) Volume(name string, node model.NodeID) (model.VolumeCopy, bool) 
 	return model.VolumeCopy{ID: id, Node: node, VolumeReport: missing}, false
 }
 
+// Volume returns the record with an id, or nil.
+func (r Shared) Volume(id string) *model.VolumeCopy { return pointer(&r.s.volumes, id) }
+
 // Volumes iterates over the volumes of all nodes, by id.
 func (r Shared) Volumes() iter.Seq[*model.VolumeCopy] { return pointers(&r.s.volumes) }
 

@@ -125,6 +125,10 @@ func (f Finder) Waiting(t *model.Task, loc Home, nodeErr error) error {
 		if node := f.ImportNode(t); node != "" {
 			waitCause.Advice = "mount its disk; or " + vt.releaseAdvice(node)
 		}
+	case nodeCause.Code == model.CauseUnmounted:
+		why = nodeCause.WithoutAdvice(why)
+		waitCause.Code = model.CauseAwaitsNode
+		waitCause.Advice = nodeCause.Advice
 	case errors.Is(nodeErr, state.ErrSuspectedClone):
 		why += " of " + f.state.Shared().Node(loc.Node).Original.String() // "it may be a clone of MACHINE"
 		waitCause.Code = model.CauseAwaitsNode
@@ -190,9 +194,6 @@ func (vt volumeTask) constraintAdvice(loc Home) string {
 	if n, exists := vt.state.Node(loc.Node); exists && vt.allowsNode(loc.Node) && !n.HasDevicesOf(vt.Spec) {
 		return "to keep the data, let that node offer the device; or "
 	}
-	if vt.isKeptWithBindMounts() { // a release moves that constraint to the new node
-		return ""
-	}
 	nodes := vt.nodesMatching(vt.allNodes(), vt.Spec)
 	if len(vt.Spec.Placement.Constraints) > 0 && slices.Equal(nodes, []model.NodeID{loc.Node}) { // no other fits
 		return "once its constraints allow another node, "
@@ -210,9 +211,6 @@ func (vt volumeTask) constraintAdvice(loc Home) string {
 // moveAdvice returns a command that moves one of the task's volumes to a node that suits the task, or "". It advises a
 // move only if all its other volumes can go there, too.
 func (vt volumeTask) moveAdvice(loc Home) string {
-	if vt.isKeptWithBindMounts() { // a user must first copy the folders by hand
-		return ""
-	}
 	var data copies
 	for _, s := range vt.sources() {
 		unavailable := s.dataCopy != nil && (s.dataCopy.Lost() || !vt.isReady(s.dataCopy.Node))
@@ -258,6 +256,9 @@ func (vt volumeTask) releaseAdvice(node model.NodeID) string {
 	effect := " lets it start empty elsewhere"
 	if node != "" {
 		effect = " lets it start on the volumes of " + vt.Finder.Name(node)
+		if vt.uses == nil {
+			effect = " lets it start on the folders of " + vt.Finder.Name(node)
+		}
 		for _, s := range vt.sources() {
 			if there, _ := vt.state.Volume(s.Name, node); !there.MayHaveData() {
 				effect += ", with " + s.Name + " empty"

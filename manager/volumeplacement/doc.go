@@ -23,5 +23,5 @@
 //     sidecars.go adds those that share their network namespaces.
 //  3. Data is never replaced silently: location.go lets a task wait, advice.go and warnings.go say why.
 //  4. A second writer is announced: writers.go.
-//  5. Writable binds are data too: binds.go.
+//  5. Other mounts hold a task only while they have data: holds.go. binds.go finds the nodes that suit its bind mounts.
 package volumeplacement

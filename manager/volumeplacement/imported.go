@@ -97,14 +97,12 @@ func hasDeviceOption(name string, tasks []volumeTask) bool {
 //   - a service to a job;
 //   - one that may run on the node, because services that exclude each other may have separate volumes of this name;
 //   - one whose data is on one node;
-//   - one that a deploy has constrained to the node with its bind mounts, because its release also changes that
-//     constraint;
 //   - a writer.
 func leadingTask(tasks []volumeTask, to model.Node) volumeTask {
 	fits := func(vt volumeTask) bool { return vt.checkNode(to) == nil }
 	isService := func(vt volumeTask) bool { return !vt.isJob }
 	onOneNode := func(vt volumeTask) bool { return !vt.hasDataOnSeveralNodes() }
-	return narrowByPreference(tasks, isService, fits, onOneNode, volumeTask.isKeptWithBindMounts, volumeTask.isWriter)[0]
+	return narrowByPreference(tasks, isService, fits, onOneNode, volumeTask.isWriter)[0]
 }
 
 // hasDataOnSeveralNodes reports whether the task's volumes are on several nodes, so that it waits for a decision.

@@ -52,7 +52,11 @@ func firstUnreportedNode(s *state.State, except model.NodeID) model.NodeID {
 func (f Finder) Of(t *model.Task) Home {
 	vt := f.volumeTaskOf(t)
 	sources := vt.sources()
-	loc := vt.locateByData(sources)
+	b := vt.binds()
+	loc := vt.locateByData(vt.sourcesThatCount(sources, b.Holder()), b.Holder())
+	if b.Undecided != "" {
+		loc = Home{Undecided: b.Undecided, Choices: []model.NodeID{b.Choice}}
+	}
 	if loc.Node == "" && loc.Undecided == "" {
 		loc = vt.locateWithoutData(sources)
 	}
@@ -72,13 +76,17 @@ func (f Finder) Of(t *model.Task) Home {
 
 // locateByData returns the node that has all data of the task. If the data is on several nodes, or it is unclear which
 // copy counts, the result is Undecided. If no data ties the task to a node, the result is empty.
-func (vt volumeTask) locateByData(sources []source) (loc Home) {
+// holder is the node that its bind mounts need, or "".
+func (vt volumeTask) locateByData(sources []source, holder model.NodeID) (loc Home) {
 	firstData := "" // names the data on loc.Node, for the message
-	// Bind mounts and per-node volumes are on the slot's node, once a task has used that (slot.Used). They tie a pinned
-	// task to it, which is one that waits for a lost node.
-	keepsNode := vt.slot.Used && !vt.isReleased() && !vt.isJob && vt.Pinned()
-	if keepsNode && vt.hasBindsOrPerNodeData() {
+	// Per-node volumes are on the slot's node, once a task has used that (slot.Used). They tie a pinned task to it, which
+	// is one that waits for a lost node. So do bind mounts about which the nodes report nothing.
+	keepsNode := vt.slot.Used && !vt.isReleased() && !vt.isJob && vt.hasUnreportedData() && vt.Pinned()
+	if keepsNode {
 		loc.Node = vt.slot.Node
+		firstData = "its other data"
+	} else if holder != "" {
+		loc.Node = holder
 		firstData = "its other data"
 	}
 	for _, s := range sources {

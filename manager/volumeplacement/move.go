@@ -145,15 +145,12 @@ func (f Finder) checkGroupMove(g group, to model.Node, force bool) error {
 	return nil
 }
 
-// checkBindGroup returns an error if a move would separate the task from a service that shares its bind mounts.
+// checkBindGroup returns an error if a move would separate the task from a slot that writes to its bind mounts.
 func (vt volumeTask) checkBindGroup(g group) error {
-	if !vt.isKeptWithBindMounts() {
-		return nil
-	}
-	for _, o := range BindGroup(vt.state, *vt.service) {
-		if !slices.ContainsFunc(g.members, func(m volumeTask) bool { return m.Service == o.ID }) {
+	for _, o := range vt.folderSharers() {
+		if !slices.ContainsFunc(g.members, func(m volumeTask) bool { return m.slot.ID == o.slot.ID }) {
 			return fmt.Errorf("service %s shares a folder with %s, and would stay: export and import the volume, "+
-				"and release %s", o.Spec.Name, vt.ServiceName, vt.SlotName())
+				"and release %s", o.ServiceName, vt.ServiceName, vt.SlotName())
 		}
 	}
 	return nil
@@ -162,11 +159,6 @@ func (vt volumeTask) checkBindGroup(g group) error {
 // checkNode returns an error if the task may not follow its volumes to a node.
 func (vt volumeTask) checkNode(to model.Node) error {
 	spec := vt.Spec
-	// A deploy may have constrained the service to the node with its bind mounts. A move changes that constraint,
-	// so it is checked with the new node.
-	if bindNode := binds.Node(vt.service.Spec); bindNode == vt.slot.Node {
-		spec = binds.MovedTask(spec, bindNode, to.ID)
-	}
 	if !spec.Placement.Matcher()(to) {
 		return fmt.Errorf("%s does not meet the constraints of service %s (%s): change them, or the node's labels",
 			to.Name(), vt.ServiceName, strings.Join(spec.Placement.Constraints, ", "))
@@ -196,7 +188,7 @@ func (vt volumeTask) checkTaskMove(to model.Node, force bool) error {
 	// Bind mounts have no data until a task has used the slot's node.
 	leavesBinds := vt.slot.Used && vt.slot.Node != to.ID && !force
 	for _, m := range vt.Spec.Mounts {
-		if m.Type == model.MountBind && !m.ReadOnly && leavesBinds {
+		if leavesBinds && binds.MayHoldData(m) && !vt.hasFilesOf(vt.bindSource(m.Source, vt.slot.Node), to.ID) {
 			return fmt.Errorf("%s also writes to %s on its host: copy that, and add --force", vt.SlotName(), m.Source)
 		}
 	}

@@ -3,6 +3,7 @@ package volumeplacement
 import (
 	"slices"
 
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -78,17 +79,19 @@ func (f Finder) allNodes() (ids []model.NodeID) {
 	return ids
 }
 
-// nodesSuiting returns those of nodes that meet a task's constraints. If some of them also have its devices and LANs,
-// it returns only those. Devices and LANs only guide a choice, because they come and go with their drivers, and that
+// nodesSuiting returns those of nodes that meet a task's constraints. If some of them also have its devices, its LANs and
+// the sources of its bind mounts, it returns only those. These only guide a choice, because they come and go, and that
 // must not divide a volume.
 func (f Finder) nodesSuiting(nodes []model.NodeID, t *model.Task) []model.NodeID {
 	nodes = f.nodesMatching(nodes, t.Spec)
-	if len(t.Spec.CDIDevices())+len(f.state.LANs(t.Networks)) == 0 {
+	if len(t.Spec.CDIDevices())+len(f.state.LANs(t.Networks))+len(binds.Watched(t.Spec)) == 0 {
 		return nodes
 	}
+	b := f.Binds(t)
 	lacksDevice := func(id model.NodeID) bool {
 		n := f.state.Shared().Node(id)
-		return !n.HasDevicesOf(t.Spec) || f.state.CheckLinks(t.Networks, t.Spec.Placement, n) != nil
+		return !n.HasDevicesOf(t.Spec) || f.state.CheckLinks(t.Networks, t.Spec.Placement, n) != nil ||
+			b.Check(id) != nil || b.NewFolders(id) != nil
 	}
 	if equipped := slices.DeleteFunc(slices.Clone(nodes), lacksDevice); len(equipped) > 0 {
 		return equipped
@@ -200,4 +203,20 @@ func (vt volumeTask) locateByPartners() (loc Home) {
 		}
 	}
 	return loc
+}
+
+// UnheardOfPartners returns a node that has yet to report the source of a partner's bind mount, or "". Once the task's
+// slot has been on a node, its partners no longer choose that.
+func (f Finder) UnheardOfPartners(t *model.Task) model.NodeID {
+	vt := f.volumeTaskOf(t)
+	if vt.service == nil || vt.wasPlaced() || vt.Owner != "" {
+		return ""
+	}
+	partners, _ := vt.findPartners()
+	for _, m := range partners {
+		if node := f.Binds(m.Task).Unheard; node != "" {
+			return node
+		}
+	}
+	return ""
 }

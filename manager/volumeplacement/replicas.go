@@ -123,14 +123,8 @@ func (vt volumeTask) directSharers(isNew func(id string) bool) (out []volumeTask
 			out = append(out, vt.slotsMounting(c)...)
 		}
 	}
-	// Bind mounts count only if a deploy has constrained the service to their node.
-	if !vt.isKeptWithBindMounts() || !isNew(string(vt.Service)) {
-		return out
-	}
-	for _, s := range BindGroup(vt.state, *vt.service) {
-		for sl := range vt.state.Slots(s.ID) {
-			out = append(out, vt.nextTaskOf(&sl))
-		}
+	if isNew(string(vt.Service)) {
+		out = append(out, vt.folderSharers()...)
 	}
 	return out
 }

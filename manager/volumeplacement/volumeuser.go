@@ -24,10 +24,6 @@ type volumeTask struct {
 func (f Finder) volumeTaskOf(t *model.Task) volumeTask {
 	vt := volumeTask{Finder: f, Task: t, service: f.state.Shared().Service(t.Service)}
 	vt.slot, _ = f.state.Slot(t.Service, t.Slot)
-	if vt.slot.LocalBinds != nil && t.ID == "" { // the managers set Tied only when they create a task
-		vt.Task = new(*t)
-		vt.Tied = f.state.IsTied(t)
-	}
 	if vt.service != nil {
 		vt.uses = vt.service.Spec.VolumesOn(*t, model.Node{}) // tracked volumes have the same name on any node
 		vt.isJob = vt.service.Spec.Mode.IsJob()
@@ -68,13 +64,12 @@ func (vt volumeTask) isWriter() bool {
 
 // hasBindsOrPerNodeData reports whether the task writes to a bind mount, or to a volume whose copy is not recorded.
 func (vt volumeTask) hasBindsOrPerNodeData() bool {
-	volume := func(u model.VolumeUse) bool { return u.Writes && !vt.isTracked(u) }
-	bind := func(m model.Mount) bool { return m.Type == model.MountBind && !m.ReadOnly }
-	return slices.ContainsFunc(vt.uses, volume) || slices.ContainsFunc(vt.Spec.Mounts, bind)
+	return vt.hasPerNodeData() || slices.ContainsFunc(vt.Spec.Mounts, binds.MayHoldData)
 }
 
-// isKeptWithBindMounts reports whether a deploy has constrained the service to the node that has its bind mounts.
-func (vt volumeTask) isKeptWithBindMounts() bool { return binds.Node(vt.service.Spec) != "" }
+func (vt volumeTask) hasPerNodeData() bool {
+	return slices.ContainsFunc(vt.uses, func(u model.VolumeUse) bool { return u.Writes && !vt.isTracked(u) })
+}
 
 // isScaledDownReplica reports whether the slot is scaled down, and all replicas mount the volume by the same name. Such
 // a slot no longer follows the volume. After a scale-up, it would get the volume of whichever node it runs on.

@@ -150,6 +150,7 @@ func TaskToProto(t model.Task) *pb.Task {
 		Balanced: t.Balanced, BalancedAt: timeTo(t.BalancedAt), Note: text(t.Note), Member: string(t.Member),
 		Displaced: t.Displaced, StopReason: text(t.StopReason), Owner: string(t.Owner), Tied: t.Tied,
 		ServiceLabels: labels(t.ServiceLabels), Generations: t.Generations,
+		Untied: t.Untied, NewFolders: FoldersToProto(t.NewFolders),
 		Attempts: each(t.Attempts, func(a model.Attempts) *pb.Attempts {
 			return &pb.Attempts{Count: a.Count, Last: timeTo(a.Last)}
 		}),
@@ -168,6 +169,7 @@ func (d *decoder) task(m *pb.Task) model.Task {
 		Balanced: m.GetBalanced(), BalancedAt: d.time("task.balanced_at", m.GetBalancedAt()), Note: m.GetNote(), Member: model.ServiceID(m.GetMember()),
 		Displaced: m.GetDisplaced(), StopReason: m.GetStopReason(), Owner: model.TaskID(m.GetOwner()),
 		ServiceLabels: labels(m.GetServiceLabels()), Generations: m.GetGenerations(), Tied: m.GetTied(),
+		Untied: m.GetUntied(), NewFolders: FoldersFromProto(m.GetNewFolders()),
 		Attempts: each(m.GetAttempts(), func(a *pb.Attempts) model.Attempts {
 			return model.Attempts{Count: a.GetCount(), Last: d.time("task.attempts.last", a.GetLast())}
 		}),

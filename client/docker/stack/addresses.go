@@ -30,20 +30,6 @@ func (p *Plan) lansOf(s model.ServiceSpec) (out []model.NetworkSpec) {
 	return out
 }
 
-// preferringLANs returns the nodes that are on the macvlan networks of a service, if there are any.
-func (p *Plan) preferringLANs(nodes nodeSet, s model.ServiceSpec) nodeSet {
-	for _, lan := range p.lansOf(s) {
-		nodes = nodes.preferring(func(n *ops.Node) bool {
-			_, err := lan.LinkOn(n.Description)
-			return err == nil
-		}).preferring(func(n *ops.Node) bool {
-			link, _ := lan.LinkOn(n.Description)
-			return link.In(lan.LANSubnet().Subnet)
-		}).preferring(func(n *ops.Node) bool { return !n.Description.OutboundOnly })
-	}
-	return nodes
-}
-
 // sortAddresses takes the addresses that are only wishes out of a service's spec, and the ports that a LAN makes
 // needless.
 func (p *Plan) sortAddresses(s *service) {

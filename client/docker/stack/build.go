@@ -26,11 +26,7 @@ func PlanBuilds(s compose.Stack, nodes []ops.Node) (Builds, error) {
 	var (
 		out      Builds
 		refusals compose.Problems
-		all      nodeSet
 	)
-	for i := range nodes {
-		all = append(all, &nodes[i])
-	}
 	builtBy := map[model.ImageRef]compose.Service{}
 	for _, v := range only(dependenciesFirst(s.Services), func(v compose.Service) bool { return v.Build != nil }) {
 		name := imageOf(v.Spec.Task.Image())
@@ -54,7 +50,7 @@ func PlanBuilds(s compose.Stack, nodes []ops.Node) (Builds, error) {
 		if v.Build == nil {
 			v.Build = builtBy[im.Name].Build
 		}
-		platforms := platformsFor(v, all)
+		platforms := platformsFor(v, nodes)
 		if len(platforms) == 0 {
 			refusals = append(refusals, v.At("build", "platforms").Problem(
 				"the image is built for %s, and no node for this service has such a platform",
@@ -98,12 +94,16 @@ func dependenciesFirst(services []compose.Service) (out []compose.Service) {
 
 // platformsFor returns the platforms that a service needs. Nodes count even if they are down or drained, because
 // otherwise an outage would change the digest. If none meets the constraints yet, any may come to.
-func platformsFor(s compose.Service, nodes nodeSet) []string {
-	nodes = nodes.where(func(n *ops.Node) bool { return n.Description.Arch != "" })
-	nodes = nodes.preferring(nodes.matching(s.Spec.Task.Placement).has)
-	nodes = nodes.preferring(func(n *ops.Node) bool { return n.Description.Containerd != "" })
+func platformsFor(s compose.Service, nodes []ops.Node) []string {
+	nodes = only(nodes, func(n ops.Node) bool { return n.Description.Arch != "" })
+	if matching := eligible(nodes, s.Spec); len(matching) > 0 {
+		nodes = matching
+	}
+	if running := only(nodes, func(n ops.Node) bool { return n.Description.Containerd != "" }); len(running) > 0 {
+		nodes = running
+	}
 	if len(s.Build.Platforms) == 0 {
-		return ordered.Map(nodes, func(n *ops.Node) string { return n.Description.OS + "/" + n.Description.Arch })
+		return ordered.Map(nodes, func(n ops.Node) string { return n.Description.OS + "/" + n.Description.Arch })
 	}
 	var out []string
 	for _, n := range nodes {

@@ -6,7 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -71,7 +74,7 @@ func (s *service) demands(shared func(tie) bool) string {
 		return s.Spec.Name
 	}
 	volumes := only(task.LocalVolumes(), func(u model.VolumeUse) bool { return shared(tie{volume: u.Name}) })
-	return fmt.Sprintf("%#v", []any{s.Spec.SpreadsVolumes(), volumes, task.Placement, task.CDIDevices()})
+	return fmt.Sprintf("%#v", []any{s.Spec.SpreadsVolumes(), volumes, task.Placement, task.CDIDevices(), binds.Paths(task)})
 }
 
 // of returns the companions of a service. If there are too many, it returns the closest ones.
@@ -100,16 +103,27 @@ func (index companionIndex) of(s *service) (out []*pb.ServiceSpec) {
 
 // asCompanion returns the settings that decide on a service's node. Only a new one has a name, for its sidecars.
 func (s *service) asCompanion() model.ServiceSpec {
-	t := s.Spec.Task
-	spec := model.ServiceSpec{
-		Mode: s.Spec.Mode, Replicas: s.Spec.Replicas, Networks: s.Spec.Networks,
-		Task: model.TaskSpec{
-			Mounts: t.Mounts, Placement: t.Placement, Resources: t.Resources, NetworkMode: t.NetworkMode,
-			Container: &model.Container{CDIDevices: t.CDIDevices()},
-		},
-	}
+	spec := placementOf(s.Spec)
 	if s.old == nil {
 		spec.Name = s.Spec.Name
 	}
 	return spec
+}
+
+// placementOf returns the settings that decide on a service's node.
+func placementOf(s model.ServiceSpec) model.ServiceSpec {
+	t := s.Task
+	labels := map[string]string{}
+	for _, label := range []string{compose.LabelStack, ownlabels.SharedBinds, ownlabels.RelativeBinds, ownlabels.PerNodeVolumes} {
+		if value, ok := s.Labels[label]; ok {
+			labels[label] = value
+		}
+	}
+	return model.ServiceSpec{
+		Mode: s.Mode, Replicas: s.Replicas, Networks: s.Networks, Labels: labels,
+		Task: model.TaskSpec{
+			Mounts: t.Mounts, Placement: t.Placement, Resources: t.Resources, NetworkMode: t.NetworkMode, NodeLoss: t.NodeLoss,
+			Container: &model.Container{CDIDevices: t.CDIDevices(), Devices: t.Container.Devices},
+		},
+	}
 }

@@ -141,7 +141,7 @@ func (c *cluster) firstNode(s *service, companions []model.ServiceSpec) string {
 	spec := s.Spec
 	spec.Networks = nil // they do not exist yet
 	created := model.Service{ID: model.ServiceID(model.DeriveID(spec.Name)), Spec: spec}
-	decision, _ := scheduler.PlanFirstUse(c.View(), created, companions, time.Now()).(state.DecideVolumes)
+	decision, _ := scheduler.PlanFirstUse(state.NewDraft(c.View(), time.Now()), created, companions).(state.DecideVolumes)
 	n, _ := c.View().Node(decision.Node)
 	return n.Description.Hostname
 }

@@ -15,11 +15,13 @@ import (
 func (p *Plan) checkContainers(ctx context.Context) {
 	added := only(p.services, func(s *service) bool { return s.old == nil })
 	nodes := p.nodesWithDataOf(added)
-	if len(nodes) == 0 {
+	// A project of the stack's name may write to its folders on any node.
+	writesFolders := slices.ContainsFunc(added, func(s *service) bool { return binds.Written(s.Spec.Task) != nil })
+	if len(nodes) == 0 && !writesFolders {
 		return
 	}
 	// A node that does not answer starts no task either.
-	answers, _ := p.client.StandaloneOn(ctx, func(n ops.Node) bool { return nodes[n.ID] && isReady(&n) })
+	answers, _ := p.client.StandaloneOn(ctx, func(n ops.Node) bool { return (writesFolders || nodes[n.ID]) && isReady(&n) })
 	for _, a := range answers {
 		for _, c := range only(a.Value, func(c ops.Sandbox) bool { return c.State == model.SandboxRunning }) {
 			stop := "stop " + c.Spec.Name
@@ -27,7 +29,7 @@ func (p *Plan) checkContainers(ctx context.Context) {
 				stop = "compose -p " + project + " down"
 			}
 			for _, s := range added {
-				if data := p.commonData(s.Spec, c.Spec.Task, a.ID); data != "" {
+				if data := p.commonData(s.Spec, c.Spec.Task); data != "" {
 					p.warn(s.At("volumes"), "container %s on %s also writes to %s: stop it, as with "+
 						"`swarmnet --node %[2]s %[4]s`", c.Spec.Name, a.Node, data, stop)
 				}
@@ -36,14 +38,11 @@ func (p *Plan) checkContainers(ctx context.Context) {
 	}
 }
 
-// nodesWithDataOf returns the nodes that have a writable volume or the folders of some services.
+// nodesWithDataOf returns the nodes that have a writable volume of some services.
 func (p *Plan) nodesWithDataOf(services []*service) map[model.NodeID]bool {
 	nodes := map[model.NodeID]bool{}
 	written := map[string]bool{}
 	for _, s := range services {
-		if node := binds.Node(s.Spec); node != "" {
-			nodes[node] = true
-		}
 		for _, name := range s.Spec.Task.WritableVolumes() {
 			written[name] = true
 		}
@@ -54,15 +53,15 @@ func (p *Plan) nodesWithDataOf(services []*service) map[model.NodeID]bool {
 	return nodes
 }
 
-// commonData names a volume or folder to which both a service and a container on a node write, or returns "". A folder
+// commonData names a volume or folder to which both a service and a container write, or returns "". A folder
 // counts only for the project of the stack's name, because different applications often share one on purpose.
-func (p *Plan) commonData(s model.ServiceSpec, container model.TaskSpec, node model.NodeID) string {
+func (p *Plan) commonData(s model.ServiceSpec, container model.TaskSpec) string {
 	for _, name := range s.Task.WritableVolumes() {
 		if slices.Contains(container.WritableVolumes(), name) {
 			return "volume " + name
 		}
 	}
-	if binds.Node(s) != node || container.Labels[ops.ProjectLabel] != p.stack.Name {
+	if container.Labels[ops.ProjectLabel] != p.stack.Name {
 		return ""
 	}
 	for _, source := range binds.Written(s.Task) {

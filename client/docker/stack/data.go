@@ -3,13 +3,10 @@ package stack
 import (
 	"context"
 	"maps"
-	"slices"
-	"strings"
 	"sync"
 
 	"google.golang.org/protobuf/proto"
 
-	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -24,19 +21,11 @@ func (p *Plan) planData(ctx context.Context) {
 	for i, s := range p.services {
 		written := p.written[i].Spec.Task
 		s.Spec.Labels = maps.Clone(s.Spec.Labels)
-		s.moved = slices.Contains(p.moved, s.Spec.Name)
+		s.movesTo = p.moved[s.Spec.Name]
 		if s.Spec.Mode.IsJob() { // a change of its tasks would run it again
-			s.keepTasksIfUnchanged(written)
 			continue
 		}
 		p.nameVolumes(s, written, images[s.Spec.Task.Image()])
-		// A service that another client or an older release has stored need not restart, because its node ties its tasks
-		// to their binds. --compose does not rely on that.
-		hadNoRule := s.old != nil && s.old.Spec.Task.NodeLoss == written.NodeLoss
-		beginsToWait := hadNoRule && s.Spec.Task.NodeLoss != written.NodeLoss
-		if beginsToWait && !s.moved && !p.stack.Compose {
-			s.keepTasksIfUnchanged(written)
-		}
 		p.tellOfOldVolumes(s, filled)
 		p.tellOfProjectVolumes(s, filled)
 	}
@@ -48,32 +37,7 @@ func (s *service) keepTasksIfUnchanged(written model.TaskSpec) bool {
 	if s.old == nil {
 		return false
 	}
-	was := s.old.Spec
-	same := s.Spec
-	ofFiles := only(was.Task.Placement.Constraints, func(c string) bool {
-		return !strings.HasPrefix(c, "node.id!=") || slices.Contains(written.Placement.Constraints, c)
-	})
-	if slices.Equal(ofFiles, written.Placement.Constraints) {
-		same.Task.Placement.Constraints = was.Task.Placement.Constraints
-	}
-	if was.Task.NodeLoss == written.NodeLoss {
-		same.Task.NodeLoss = written.NodeLoss
-	}
-	same.Task.Mounts = slices.Clone(same.Task.Mounts)
-	for i, m := range same.Task.Mounts {
-		if old, _ := bindOf(was, m.Source); old.CreateSource {
-			same.Task.Mounts[i].CreateSource = true
-		}
-	}
-	if replacesTasks(was, same) {
-		return false
-	}
-	s.Spec = same
-	s.moved = false
-	if binds.Node(same) == "" {
-		delete(s.Spec.Labels, labelBindNode)
-	}
-	return true
+	return !replacesTasks(s.old.Spec, s.Spec)
 }
 
 func replacesTasks(a, b model.ServiceSpec) bool {

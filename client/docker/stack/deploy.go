@@ -48,7 +48,7 @@ func (p *Plan) Deploy(ctx context.Context, to Progress) error {
 	if err := p.setAside(ctx); err != nil {
 		return err
 	}
-	if err := p.prepareFolders(ctx); err != nil {
+	if err := p.createFolders(ctx); err != nil {
 		return err
 	}
 	if err := p.deployInStages(ctx, to); err != nil {
@@ -210,8 +210,10 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 	if err != nil {
 		return explained("store service "+name, err)
 	}
-	if s.moved {
-		s.followFolder(ctx, d.client)
+	if s.movesTo != "" {
+		if err := s.followFolder(ctx, d.client); err != nil {
+			return explained("release service "+name, err)
+		}
 	}
 	for _, warning := range changed.GetStatus().GetWarnings() {
 		if !s.hasPortWarning(warning) {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/internal/util/spelling"
 )
 
@@ -21,13 +22,11 @@ func (p *Plan) checkExternalVolumes(ctx context.Context) error {
 	})
 	var known []string
 	for began := time.Now(); len(absent) > 0; {
-		v, err := takeSurvey(ctx, p.client, nil)
+		copies, err := clusterVolumes(ctx, p.client)
 		if err != nil {
 			return err
 		}
-		for at := range v.volumes {
-			known = append(known, at.name)
-		}
+		known = ordered.Map(copies, nameOf)
 		absent = only(absent, func(name string) bool { return !slices.Contains(known, name) })
 		if len(absent) == 0 || time.Since(began) > reportPatience || !wake.Sleep(ctx, pollPeriod) {
 			break

@@ -45,11 +45,11 @@ type Plan struct {
 	networks []compose.Network // to create
 	changing []networkChange
 	growing  []growth
-	folders  []folder
-	moved    []string   // the services that follow a folder to another node
-	secrets  []secret   // to store
-	services []*service // all of the files
-	surplus  objects    // to remove
+	folders  []*pb.NewBindFolder
+	moved    map[string]string // the nodes to which services follow their folders, by name
+	secrets  []secret          // to store
+	services []*service        // all of the files
+	surplus  objects           // to remove
 	moves    portMoves
 
 	networkIDs map[model.NetworkID]model.NetworkID // by name, of those that exist

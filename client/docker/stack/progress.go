@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/model"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -44,9 +45,9 @@ func surroundings(s model.ServiceSpec) proto.Message {
 }
 
 func (p *Plan) createsFolderOf(s *service) bool {
-	return slices.ContainsFunc(p.folders, func(f folder) bool {
-		_, binds := bindOf(s.Spec, f.path)
-		return f.create && binds
+	return slices.ContainsFunc(p.folders, func(f *pb.NewBindFolder) bool {
+		_, binds := bindOf(s.Spec, f.GetPath())
+		return binds
 	})
 }
 

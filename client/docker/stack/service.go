@@ -23,9 +23,9 @@ import (
 // service is a service of the files. Its Spec is as the managers will store it, apart from objects that are new.
 type service struct {
 	compose.Service
-	old   *ops.Service // nil if it is new
-	needs []need
-	moved bool // see planMove
+	old     *ops.Service // nil if it is new
+	needs   []need
+	movesTo string // the id of the node to which a user has moved its folder
 	// handovers must be complete before it is stored.
 	handovers []handover
 	// wished has the addresses for each of its networks that it can do without: see addresses.go.

@@ -197,7 +197,7 @@ func (s imagesServer) volumesOnlyInDocker(ctx context.Context, names []string) m
 			continue
 		}
 		dir := docker.VolumeDir(ctx, s.d.cfg.DockerSocket, name)
-		if hostpath.State(dir) == pb.PathState_PATH_STATE_PRESENT {
+		if hostpath.State(dir) == model.BindFilled {
 			dirs[name] = dir
 		}
 	}

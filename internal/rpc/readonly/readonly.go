@@ -23,6 +23,7 @@ var privileged = []string{
 	pb.Autolock_GetUnlockKey_FullMethodName,
 	pb.Control_CheckChanges_FullMethodName,
 	pb.Control_FindPaths_FullMethodName,
+	pb.Control_PlanBinds_FullMethodName,
 	pb.Control_GetJoinToken_FullMethodName,
 	pb.Control_ListJoinTokens_FullMethodName,
 	pb.Control_ServiceLogs_FullMethodName,

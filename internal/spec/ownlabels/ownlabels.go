@@ -15,8 +15,11 @@ import (
 	"github.com/swarmnet/swarmnet/model"
 )
 
-// BindNode is the label in which a deploy records the node that it has chosen for a service's binds.
+// BindNode is the label in which a deploy of feature level 11 records the node that it has chosen for a service's binds.
 const BindNode = "swarmnet.bind-node"
+
+// RelativeBinds is "true" if a service's file has bind mounts with relative paths, and so was written for one machine.
+const RelativeBinds = "swarmnet.relative-binds"
 
 // SharedBinds is "true" if a service's writable binds are on shared storage, or hold no data.
 const SharedBinds = "swarmnet.shared-binds"
@@ -50,7 +53,7 @@ const (
 func (p Place) effective() []string {
 	switch p {
 	case Service:
-		return []string{model.LabelDockerSocket, BindNode, Built, SharedBinds, Compose, PerNodeVolumes}
+		return []string{model.LabelDockerSocket, BindNode, RelativeBinds, Built, SharedBinds, Compose, PerNodeVolumes}
 	case Tasks:
 		return []string{model.LabelDockerSocket, writers.Label}
 	case Volume:

@@ -1,12 +1,12 @@
-// Package binds tells which bind mounts hold data, and on which node a deploy keeps a service for them. It is pure.
+// Package binds tells from a spec which bind mounts may hold data. It is pure.
 package binds
 
 import (
-	"maps"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -61,46 +61,60 @@ func WritesTo(t model.TaskSpec, source string) bool {
 // Shared reports whether a service is marked as finding the same data on all its nodes.
 func Shared(s model.ServiceSpec) bool { return s.Labels[ownlabels.SharedBinds] == "true" }
 
-// Constraint returns the constraint that keeps a service on a node.
-func Constraint(node model.NodeID) string { return "node.id==" + string(node) }
+// Relative reports whether a service is marked as having been written for one machine.
+func Relative(s model.ServiceSpec) bool { return s.Labels[ownlabels.RelativeBinds] == "true" }
 
-// KeptOn reports whether a task has the Constraint for a node.
-func KeptOn(t model.TaskSpec, node model.NodeID) bool {
-	return slices.Contains(t.Placement.Constraints, Constraint(node))
-}
-
-// Node returns the node to which a deploy has constrained a service, or "".
-func Node(s model.ServiceSpec) model.NodeID {
-	node := model.NodeID(s.Labels[ownlabels.BindNode])
-	if !KeptOn(s.Task, node) {
-		return ""
-	}
-	return node
-}
-
-// Moved returns a service that has a Node with another one.
-func Moved(s model.ServiceSpec, to model.NodeID) model.ServiceSpec {
-	s.Task = MovedTask(s.Task, Node(s), to)
-	s.Labels = maps.Clone(s.Labels)
-	s.Labels[ownlabels.BindNode] = string(to)
-	return s
-}
-
-// MovedTask returns a task that is constrained to one node instead of another.
-func MovedTask(t model.TaskSpec, from, to model.NodeID) model.TaskSpec {
-	t.Placement.Constraints = slices.Clone(t.Placement.Constraints)
-	for i, c := range t.Placement.Constraints {
-		if c == Constraint(from) {
-			t.Placement.Constraints[i] = Constraint(to)
+// Watched returns the bind mounts about whose sources the nodes report. Sources with placeholders differ between tasks,
+// so they are left out.
+func Watched(t model.TaskSpec) (mounts []model.Mount) {
+	for _, m := range t.Mounts {
+		isPlainPath := len(m.Source) <= limits.PathBytes && !strings.Contains(m.Source, "{{")
+		if m.Type == model.MountBind && isPlainPath && !OfSystem(m.Source) {
+			mounts = append(mounts, m)
 		}
 	}
-	return t
+	return mounts
 }
 
-// LeftError says that restored managers have put a slot on a folder that it had left for another node.
-func LeftError(slot, source, node string) error {
-	c := model.CauseAwaitsUser.Of(slot)
-	c.Advice = "`swarmnet service release --stop --node " + node + " " + slot + "` returns it there"
-	return c.Errorf("%s waits for a decision (it has left this copy of %s for node %s): %s",
-		slot, source, node, c.Advice)
+// MayHoldData reports whether m is a bind mount whose files can keep a task on its node.
+func MayHoldData(m model.Mount) bool {
+	return m.Type == model.MountBind && !m.ReadOnly && !OfSystem(m.Source) && !m.Scratch()
+}
+
+// FollowsData reports whether the replicas of a service stay with the files of their bind mounts. They do not if their
+// user has asked for a failover, or has marked the files as shared.
+func FollowsData(s model.ServiceSpec) bool {
+	loss := s.Task.NodeLoss
+	asksForFailover := !loss.Implied && (loss.Action == model.NodeLossReplace || loss.Action == model.NodeLossFence)
+	return !asksForFailover && !Shared(s) && !s.Mode.PerNode()
+}
+
+// Devices returns the device files of a task with Watched mounts. Its folders are of no use on a node without them.
+func Devices(t model.TaskSpec) (paths []string) {
+	if t.Container == nil || Watched(t) == nil {
+		return nil
+	}
+	for _, d := range t.Container.Devices {
+		paths = append(paths, d.Source)
+	}
+	return paths
+}
+
+// Paths returns the paths that decide the nodes of a task. The value is set if their files must be compared.
+func Paths(t model.TaskSpec) map[string]bool {
+	paths := map[string]bool{}
+	for _, path := range Devices(t) {
+		paths[path] = false
+	}
+	for _, m := range Watched(t) {
+		paths[m.Source] = paths[m.Source] || MayHoldData(m)
+	}
+	return paths
+}
+
+// UnmountedError says why a task does not start on a source with model.BindUnmounted.
+func UnmountedError(source string) error {
+	c := model.CauseUnmounted.Of(source)
+	c.Advice = "mount it, or put a file into that folder to start without it"
+	return c.Errorf("the file system of %s is not mounted: %s", source, c.Advice)
 }

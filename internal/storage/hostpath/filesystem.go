@@ -4,12 +4,14 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/moby/sys/mountinfo"
 
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // localTimeout limits the wait of AnyLocal. A local disk answers much sooner.
@@ -21,32 +23,48 @@ var localChecks hang.Calls[bool]
 // AnyLocal reports whether one of the paths is a file or a folder on this machine's own disks. answered is false if a
 // file system hangs.
 func AnyLocal(paths []string) (found, answered bool) {
-	isLocal := func(path string) bool { return !isSpecial(path) && !isRemote(path) }
+	mounts := newMountTable()
+	isLocal := func(path string) bool { return State(path) != model.BindSpecial && !mounts.fileSystemOf(path).Remote }
 	return localChecks.Do(strings.Join(paths, ", "), localTimeout, func() bool {
 		return slices.ContainsFunc(paths, isLocal)
 	})
 }
 
-// isRemote reports whether a path is on a network file system. For a missing one, its nearest parent counts.
-func isRemote(path string) bool {
-	resolved, err := filepath.EvalSymlinks(path)
-	if err != nil {
-		return path != filepath.Dir(path) && isRemote(filepath.Dir(path))
-	}
-	mounts, _ := mountinfo.GetMounts(nil) // without them, it counts as local, which loses no data
-	return isRemoteType(typeAt(resolved, mounts))
+// fileSystem describes a mount. Its zero value is for a path that is in none.
+type fileSystem struct {
+	Mountpoint string
+	Remote     bool
 }
 
-// typeAt returns the type of the file system that has a path without symbolic links.
-func typeAt(path string, mounts []*mountinfo.Info) string {
-	var nearest mountinfo.Info
+// mountTable returns the machine's mounts. It reads them once, when they are first needed.
+type mountTable func() []*mountinfo.Info
+
+func newMountTable() mountTable {
+	return sync.OnceValue(func() []*mountinfo.Info {
+		mounts, _ := mountinfo.GetMounts(nil) // without them, a path counts as local, which loses no data
+		return mounts
+	})
+}
+
+// fileSystemOf returns the mount that has a path. For a missing one, its nearest parent counts.
+func (t mountTable) fileSystemOf(path string) fileSystem {
+	resolved, err := filepath.EvalSymlinks(path)
+	if err != nil && path != filepath.Dir(path) {
+		return t.fileSystemOf(filepath.Dir(path))
+	}
+	m := mountAt(resolved, t())
+	return fileSystem{m.Mountpoint, isRemoteType(m.FSType)}
+}
+
+// mountAt returns the mount that has a path without symbolic links.
+func mountAt(path string, mounts []*mountinfo.Info) (nearest mountinfo.Info) {
 	for _, m := range mounts { // of two mounts at one place, the later one is on top
 		contains := m.Mountpoint == "/" || binds.Within(path, m.Mountpoint)
 		if contains && len(m.Mountpoint) >= len(nearest.Mountpoint) {
 			nearest = *m
 		}
 	}
-	return nearest.FSType
+	return nearest
 }
 
 // isRemoteType reports whether other machines can mount a file system of a type, too. Most programs for FUSE are

@@ -18,7 +18,7 @@ func TestNetworkFileSystemsAreRemote(t *testing.T) {
 		"/srv/db": false, "/mnt/nas": true, "/mnt/nas/db": true, "/mnt/nas2": false, "/mnt/nas/scratch/db": false,
 		"/mnt/ceph/db": true, "/mnt/gluster/db": true, "/mnt/pool/db": false, "/mnt/usb/db": false,
 	} {
-		if got := isRemoteType(typeAt(path, mounts)); got != want {
+		if got := isRemoteType(mountAt(path, mounts).FSType); got != want {
 			t.Errorf("%s: remote is %t", path, got)
 		}
 	}
@@ -26,7 +26,7 @@ func TestNetworkFileSystemsAreRemote(t *testing.T) {
 
 func TestADeviceIsNoLocalData(t *testing.T) {
 	dir := t.TempDir()
-	onDisk := !isRemote(dir)
+	onDisk := !newMountTable().fileSystemOf(dir).Remote
 	for path, want := range map[string]bool{"/dev/null": false, dir: onDisk, filepath.Join(dir, "new"): onDisk} {
 		if got, answered := AnyLocal([]string{path}); answered && got != want {
 			t.Errorf("%s: local is %t", path, got)

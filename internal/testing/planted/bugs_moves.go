@@ -26,8 +26,8 @@ func moveBugs() []Bug {
 		Why:  "A drain stops all replicas at once.",
 	}, {
 		Name: "move-overlaps-writers", File: "manager/orchestrator/move.go",
-		Old:  "binds.Written(t.Spec) != nil",
-		New:  "len(binds.Written(t.Spec)) > 9",
+		Old:  "volumeplacement.MayHaveLocalData(t.Spec) ||",
+		New:  "volumeplacement.MayHaveLocalData(t.Spec) && t.Spec.LocalVolumes() != nil ||",
 		Test: Test{"manager/planner", "TestScripts"},
 		Why:  "Two nodes write to the same files during a drain.",
 	}, {

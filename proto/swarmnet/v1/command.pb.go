@@ -182,6 +182,8 @@ type Command struct {
 	//	*Command_DecideVolumes
 	//	*Command_ForgetVolume
 	//	*Command_PutImageTag
+	//	*Command_ReportBinds
+	//	*Command_TieTask
 	//	*Command_CreateAttachment
 	//	*Command_RemoveAttachment
 	//	*Command_ReportUse
@@ -872,6 +874,24 @@ func (x *Command) GetPutImageTag() *PutImageTag {
 	return nil
 }
 
+func (x *Command) GetReportBinds() *ReportBinds {
+	if x != nil {
+		if x, ok := x.Command.(*Command_ReportBinds); ok {
+			return x.ReportBinds
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetTieTask() *TieTask {
+	if x != nil {
+		if x, ok := x.Command.(*Command_TieTask); ok {
+			return x.TieTask
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetCreateAttachment() *CreateAttachment {
 	if x != nil {
 		if x, ok := x.Command.(*Command_CreateAttachment); ok {
@@ -1247,6 +1267,14 @@ type Command_PutImageTag struct {
 	PutImageTag *PutImageTag `protobuf:"bytes,170,opt,name=put_image_tag,json=putImageTag,proto3,oneof"`
 }
 
+type Command_ReportBinds struct {
+	ReportBinds *ReportBinds `protobuf:"bytes,200,opt,name=report_binds,json=reportBinds,proto3,oneof"`
+}
+
+type Command_TieTask struct {
+	TieTask *TieTask `protobuf:"bytes,201,opt,name=tie_task,json=tieTask,proto3,oneof"`
+}
+
 type Command_CreateAttachment struct {
 	CreateAttachment *CreateAttachment `protobuf:"bytes,60,opt,name=create_attachment,json=createAttachment,proto3,oneof"`
 }
@@ -1425,6 +1453,10 @@ func (*Command_DecideVolumes) isCommand_Command() {}
 func (*Command_ForgetVolume) isCommand_Command() {}
 
 func (*Command_PutImageTag) isCommand_Command() {}
+
+func (*Command_ReportBinds) isCommand_Command() {}
+
+func (*Command_TieTask) isCommand_Command() {}
 
 func (*Command_CreateAttachment) isCommand_Command() {}
 
@@ -3942,6 +3974,135 @@ func (x *ReportVolumes) GetComplete() bool {
 	return false
 }
 
+type ReportBinds struct {
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Node    string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Epoch   uint64                 `protobuf:"varint,2,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Reports []*BindReport          `protobuf:"bytes,3,rep,name=reports,proto3" json:"reports,omitempty"`
+	// Paths that no service mounts any more.
+	Unused        []string `protobuf:"bytes,4,rep,name=unused,proto3" json:"unused,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportBinds) Reset() {
+	*x = ReportBinds{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportBinds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportBinds) ProtoMessage() {}
+
+func (x *ReportBinds) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportBinds.ProtoReflect.Descriptor instead.
+func (*ReportBinds) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
+}
+
+func (x *ReportBinds) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ReportBinds) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *ReportBinds) GetReports() []*BindReport {
+	if x != nil {
+		return x.Reports
+	}
+	return nil
+}
+
+func (x *ReportBinds) GetUnused() []string {
+	if x != nil {
+		return x.Unused
+	}
+	return nil
+}
+
+type TieTask struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
+	Tied          bool                   `protobuf:"varint,2,opt,name=tied,proto3" json:"tied,omitempty"`
+	Untied        bool                   `protobuf:"varint,3,opt,name=untied,proto3" json:"untied,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TieTask) Reset() {
+	*x = TieTask{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TieTask) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TieTask) ProtoMessage() {}
+
+func (x *TieTask) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TieTask.ProtoReflect.Descriptor instead.
+func (*TieTask) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
+}
+
+func (x *TieTask) GetTask() string {
+	if x != nil {
+		return x.Task
+	}
+	return ""
+}
+
+func (x *TieTask) GetTied() bool {
+	if x != nil {
+		return x.Tied
+	}
+	return false
+}
+
+func (x *TieTask) GetUntied() bool {
+	if x != nil {
+		return x.Untied
+	}
+	return false
+}
+
 type ReportFloating struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -3953,7 +4114,7 @@ type ReportFloating struct {
 
 func (x *ReportFloating) Reset() {
 	*x = ReportFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3965,7 +4126,7 @@ func (x *ReportFloating) String() string {
 func (*ReportFloating) ProtoMessage() {}
 
 func (x *ReportFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3978,7 +4139,7 @@ func (x *ReportFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportFloating.ProtoReflect.Descriptor instead.
 func (*ReportFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReportFloating) GetNode() string {
@@ -4013,7 +4174,7 @@ type GiveUpTask struct {
 
 func (x *GiveUpTask) Reset() {
 	*x = GiveUpTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4025,7 +4186,7 @@ func (x *GiveUpTask) String() string {
 func (*GiveUpTask) ProtoMessage() {}
 
 func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4038,7 +4199,7 @@ func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpTask.ProtoReflect.Descriptor instead.
 func (*GiveUpTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *GiveUpTask) GetTask() string {
@@ -4065,7 +4226,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4077,7 +4238,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4090,7 +4251,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -4111,13 +4272,14 @@ type AssignTask struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Task          string                 `protobuf:"bytes,1,opt,name=task,proto3" json:"task,omitempty"`
 	Node          string                 `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
+	NewFolders    []*Folder              `protobuf:"bytes,3,rep,name=new_folders,json=newFolders,proto3" json:"new_folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4129,7 +4291,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4142,7 +4304,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -4157,6 +4319,13 @@ func (x *AssignTask) GetNode() string {
 		return x.Node
 	}
 	return ""
+}
+
+func (x *AssignTask) GetNewFolders() []*Folder {
+	if x != nil {
+		return x.NewFolders
+	}
+	return nil
 }
 
 type SetDesired struct {
@@ -4175,7 +4344,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4187,7 +4356,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4200,7 +4369,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -4252,7 +4421,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4264,7 +4433,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4277,7 +4446,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -4326,7 +4495,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4338,7 +4507,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4351,7 +4520,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -4385,7 +4554,7 @@ type ReportUse struct {
 
 func (x *ReportUse) Reset() {
 	*x = ReportUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4397,7 +4566,7 @@ func (x *ReportUse) String() string {
 func (*ReportUse) ProtoMessage() {}
 
 func (x *ReportUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4410,7 +4579,7 @@ func (x *ReportUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUse.ProtoReflect.Descriptor instead.
 func (*ReportUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *ReportUse) GetNode() string {
@@ -4446,7 +4615,7 @@ type AddressUse struct {
 
 func (x *AddressUse) Reset() {
 	*x = AddressUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4458,7 +4627,7 @@ func (x *AddressUse) String() string {
 func (*AddressUse) ProtoMessage() {}
 
 func (x *AddressUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4471,7 +4640,7 @@ func (x *AddressUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressUse.ProtoReflect.Descriptor instead.
 func (*AddressUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *AddressUse) GetSandboxes() []*Task {
@@ -4528,7 +4697,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4540,7 +4709,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4553,7 +4722,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -4618,7 +4787,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4630,7 +4799,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4643,7 +4812,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -4678,7 +4847,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4690,7 +4859,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4703,7 +4872,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -4736,7 +4905,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4748,7 +4917,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4761,7 +4930,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -4801,7 +4970,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4813,7 +4982,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4826,7 +4995,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -4892,6 +5061,7 @@ type SnapshotItem struct {
 	//	*SnapshotItem_Floating
 	//	*SnapshotItem_Volume
 	//	*SnapshotItem_ImageTag
+	//	*SnapshotItem_BindSource
 	Item          isSnapshotItem_Item `protobuf_oneof:"item"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4899,7 +5069,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4911,7 +5081,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4924,7 +5094,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -5078,6 +5248,15 @@ func (x *SnapshotItem) GetImageTag() *ImageTag {
 	return nil
 }
 
+func (x *SnapshotItem) GetBindSource() *BindSource {
+	if x != nil {
+		if x, ok := x.Item.(*SnapshotItem_BindSource); ok {
+			return x.BindSource
+		}
+	}
+	return nil
+}
+
 type isSnapshotItem_Item interface {
 	isSnapshotItem_Item()
 }
@@ -5146,6 +5325,10 @@ type SnapshotItem_ImageTag struct {
 	ImageTag *ImageTag `protobuf:"bytes,16,opt,name=image_tag,json=imageTag,proto3,oneof"`
 }
 
+type SnapshotItem_BindSource struct {
+	BindSource *BindSource `protobuf:"bytes,17,opt,name=bind_source,json=bindSource,proto3,oneof"`
+}
+
 func (*SnapshotItem_Header) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_Cluster) isSnapshotItem_Item() {}
@@ -5178,6 +5361,8 @@ func (*SnapshotItem_Volume) isSnapshotItem_Item() {}
 
 func (*SnapshotItem_ImageTag) isSnapshotItem_Item() {}
 
+func (*SnapshotItem_BindSource) isSnapshotItem_Item() {}
+
 type SnapshotHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Feature level of the cluster.
@@ -5194,7 +5379,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5206,7 +5391,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5219,7 +5404,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{58}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -5267,7 +5452,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5279,7 +5464,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5292,7 +5477,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{59}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -5342,7 +5527,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5354,7 +5539,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5367,7 +5552,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{60}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -5403,7 +5588,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5415,7 +5600,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5428,7 +5613,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{61}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -5449,14 +5634,14 @@ var File_swarmnet_v1_command_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x1bswarmnet/v1/imagetags.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\xdb\x01\n" +
+	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/binds.proto\x1a\x1bswarmnet/v1/imagetags.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\xdb\x01\n" +
 	"\x05Batch\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
 	"\bcommands\x18\x03 \x03(\v2\x14.swarmnet.v1.CommandR\bcommands\x125\n" +
 	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\x12'\n" +
 	"\n" +
-	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\x9a(\n" +
+	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\"\x9a)\n" +
 	"\aCommand\x12=\n" +
 	"\x0ecreate_cluster\x18\x01 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\rcreateCluster\x12A\n" +
 	"\x0eupdate_cluster\x18\x02 \x01(\v2\x18.swarmnet.v1.ClusterSpecH\x00R\rupdateCluster\x127\n" +
@@ -5543,7 +5728,9 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"giveUpTask\x12J\n" +
 	"\x0edecide_volumes\x18\xa0\x01 \x01(\v2\x1a.swarmnet.v1.DecideVolumesB\x04\x90\xb5\x18\x06H\x00R\rdecideVolumes\x12G\n" +
 	"\rforget_volume\x18\xa1\x01 \x01(\v2\x19.swarmnet.v1.ForgetVolumeB\x04\x90\xb5\x18\x06H\x00R\fforgetVolume\x12E\n" +
-	"\rput_image_tag\x18\xaa\x01 \x01(\v2\x18.swarmnet.v1.PutImageTagB\x04\x90\xb5\x18\x06H\x00R\vputImageTag\x12L\n" +
+	"\rput_image_tag\x18\xaa\x01 \x01(\v2\x18.swarmnet.v1.PutImageTagB\x04\x90\xb5\x18\x06H\x00R\vputImageTag\x12D\n" +
+	"\freport_binds\x18\xc8\x01 \x01(\v2\x18.swarmnet.v1.ReportBindsB\x04\x90\xb5\x18\fH\x00R\vreportBinds\x128\n" +
+	"\btie_task\x18\xc9\x01 \x01(\v2\x14.swarmnet.v1.TieTaskB\x04\x90\xb5\x18\fH\x00R\atieTask\x12L\n" +
 	"\x11create_attachment\x18< \x01(\v2\x1d.swarmnet.v1.CreateAttachmentH\x00R\x10createAttachment\x12L\n" +
 	"\x11remove_attachment\x18= \x01(\v2\x1d.swarmnet.v1.RemoveAttachmentH\x00R\x10removeAttachment\x12=\n" +
 	"\n" +
@@ -5730,7 +5917,16 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x123\n" +
 	"\areports\x18\x03 \x03(\v2\x19.swarmnet.v1.VolumeReportR\areports\x12\x1a\n" +
-	"\bcomplete\x18\x04 \x01(\bR\bcomplete\"q\n" +
+	"\bcomplete\x18\x04 \x01(\bR\bcomplete\"\x82\x01\n" +
+	"\vReportBinds\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
+	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x121\n" +
+	"\areports\x18\x03 \x03(\v2\x17.swarmnet.v1.BindReportR\areports\x12\x16\n" +
+	"\x06unused\x18\x04 \x03(\tR\x06unused\"I\n" +
+	"\aTieTask\x12\x12\n" +
+	"\x04task\x18\x01 \x01(\tR\x04task\x12\x12\n" +
+	"\x04tied\x18\x02 \x01(\bR\x04tied\x12\x16\n" +
+	"\x06untied\x18\x03 \x01(\bR\x06untied\"q\n" +
 	"\x0eReportFloating\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x14\n" +
 	"\x05epoch\x18\x02 \x01(\x04R\x05epoch\x125\n" +
@@ -5741,11 +5937,13 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\"W\n" +
 	"\fAllocateTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x123\n" +
-	"\tendpoints\x18\x02 \x03(\v2\x15.swarmnet.v1.EndpointR\tendpoints\"4\n" +
+	"\tendpoints\x18\x02 \x03(\v2\x15.swarmnet.v1.EndpointR\tendpoints\"p\n" +
 	"\n" +
 	"AssignTask\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\"\xb4\x01\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12:\n" +
+	"\vnew_folders\x18\x03 \x03(\v2\x13.swarmnet.v1.FolderB\x04\x90\xb5\x18\fR\n" +
+	"newFolders\"\xb4\x01\n" +
 	"\n" +
 	"SetDesired\x12\x12\n" +
 	"\x04task\x18\x01 \x01(\tR\x04task\x123\n" +
@@ -5803,7 +6001,7 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\amessage\x18\x03 \x01(\tR\amessage\x12\x17\n" +
 	"\araft_id\x18\x04 \x01(\x04R\x06raftId\x12\x14\n" +
 	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12\x0e\n" +
-	"\x02id\x18\x06 \x01(\tR\x02id\"\xe1\x06\n" +
+	"\x02id\x18\x06 \x01(\tR\x02id\"\xa3\a\n" +
 	"\fSnapshotItem\x125\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.swarmnet.v1.SnapshotHeaderH\x00R\x06header\x120\n" +
 	"\acluster\x18\x02 \x01(\v2\x14.swarmnet.v1.ClusterH\x00R\acluster\x12'\n" +
@@ -5822,7 +6020,9 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x06secret\x18\r \x01(\v2\x13.swarmnet.v1.SecretB\x04\x90\xb5\x18\x04H\x00R\x06secret\x12@\n" +
 	"\bfloating\x18\x0e \x01(\v2\x1c.swarmnet.v1.FloatingAddressB\x04\x90\xb5\x18\x04H\x00R\bfloating\x127\n" +
 	"\x06volume\x18\x0f \x01(\v2\x17.swarmnet.v1.VolumeCopyB\x04\x90\xb5\x18\x05H\x00R\x06volume\x12:\n" +
-	"\timage_tag\x18\x10 \x01(\v2\x15.swarmnet.v1.ImageTagB\x04\x90\xb5\x18\x06H\x00R\bimageTagB\x06\n" +
+	"\timage_tag\x18\x10 \x01(\v2\x15.swarmnet.v1.ImageTagB\x04\x90\xb5\x18\x06H\x00R\bimageTag\x12@\n" +
+	"\vbind_source\x18\x11 \x01(\v2\x17.swarmnet.v1.BindSourceB\x04\x90\xb5\x18\fH\x00R\n" +
+	"bindSourceB\x06\n" +
 	"\x04item\"\x82\x01\n" +
 	"\x0eSnapshotHeader\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x1a\n" +
@@ -5856,7 +6056,7 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 64)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
 	(*Command)(nil),               // 1: swarmnet.v1.Command
@@ -5901,80 +6101,85 @@ var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*BeginMove)(nil),             // 40: swarmnet.v1.BeginMove
 	(*EndMove)(nil),               // 41: swarmnet.v1.EndMove
 	(*ReportVolumes)(nil),         // 42: swarmnet.v1.ReportVolumes
-	(*ReportFloating)(nil),        // 43: swarmnet.v1.ReportFloating
-	(*GiveUpTask)(nil),            // 44: swarmnet.v1.GiveUpTask
-	(*AllocateTask)(nil),          // 45: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 46: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 47: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 48: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 49: swarmnet.v1.SetTaskMessage
-	(*ReportUse)(nil),             // 50: swarmnet.v1.ReportUse
-	(*AddressUse)(nil),            // 51: swarmnet.v1.AddressUse
-	(*CreateAttachment)(nil),      // 52: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 53: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 54: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 55: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 56: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 57: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 58: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 59: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 60: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 61: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 62: google.protobuf.Timestamp
-	(*Origin)(nil),                // 63: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 64: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 65: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 66: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 67: swarmnet.v1.Node
-	(*Network)(nil),               // 68: swarmnet.v1.Network
-	(*Service)(nil),               // 69: swarmnet.v1.Service
-	(*FloatingAddress)(nil),       // 70: swarmnet.v1.FloatingAddress
-	(*Task)(nil),                  // 71: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 72: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 73: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 74: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 75: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 76: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 77: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 78: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 79: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 80: swarmnet.v1.PartFailure
-	(*PeerPath)(nil),              // 81: swarmnet.v1.PeerPath
-	(*SwitchReport)(nil),          // 82: swarmnet.v1.SwitchReport
-	(*Prefix)(nil),                // 83: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 84: swarmnet.v1.Subnet
-	(*IPAMConfig)(nil),            // 85: swarmnet.v1.IPAMConfig
-	(*NetworkSpec)(nil),           // 86: swarmnet.v1.NetworkSpec
-	(*ServiceSpec)(nil),           // 87: swarmnet.v1.ServiceSpec
-	(*PortSpec)(nil),              // 88: swarmnet.v1.PortSpec
-	(*VIP)(nil),                   // 89: swarmnet.v1.VIP
-	(*UpdateStatus)(nil),          // 90: swarmnet.v1.UpdateStatus
-	(*ImageTag)(nil),              // 91: swarmnet.v1.ImageTag
-	(*Secret)(nil),                // 92: swarmnet.v1.Secret
-	(*FloatingSpec)(nil),          // 93: swarmnet.v1.FloatingSpec
-	(*VolumeReport)(nil),          // 94: swarmnet.v1.VolumeReport
-	(*FloatingReport)(nil),        // 95: swarmnet.v1.FloatingReport
-	(*Endpoint)(nil),              // 96: swarmnet.v1.Endpoint
-	(DesiredState)(0),             // 97: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 98: swarmnet.v1.TaskStatus
-	(*Cause)(nil),                 // 99: swarmnet.v1.Cause
-	(*NetworkAttachment)(nil),     // 100: swarmnet.v1.NetworkAttachment
-	(*durationpb.Duration)(nil),   // 101: google.protobuf.Duration
-	(*Slot)(nil),                  // 102: swarmnet.v1.Slot
-	(*VolumeCopy)(nil),            // 103: swarmnet.v1.VolumeCopy
+	(*ReportBinds)(nil),           // 43: swarmnet.v1.ReportBinds
+	(*TieTask)(nil),               // 44: swarmnet.v1.TieTask
+	(*ReportFloating)(nil),        // 45: swarmnet.v1.ReportFloating
+	(*GiveUpTask)(nil),            // 46: swarmnet.v1.GiveUpTask
+	(*AllocateTask)(nil),          // 47: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 48: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 49: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 50: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 51: swarmnet.v1.SetTaskMessage
+	(*ReportUse)(nil),             // 52: swarmnet.v1.ReportUse
+	(*AddressUse)(nil),            // 53: swarmnet.v1.AddressUse
+	(*CreateAttachment)(nil),      // 54: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 55: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 56: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 57: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 58: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 59: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 60: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 61: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 62: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 63: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 64: google.protobuf.Timestamp
+	(*Origin)(nil),                // 65: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 66: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 67: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 68: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 69: swarmnet.v1.Node
+	(*Network)(nil),               // 70: swarmnet.v1.Network
+	(*Service)(nil),               // 71: swarmnet.v1.Service
+	(*FloatingAddress)(nil),       // 72: swarmnet.v1.FloatingAddress
+	(*Task)(nil),                  // 73: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 74: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 75: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 76: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 77: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 78: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 79: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 80: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 81: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 82: swarmnet.v1.PartFailure
+	(*PeerPath)(nil),              // 83: swarmnet.v1.PeerPath
+	(*SwitchReport)(nil),          // 84: swarmnet.v1.SwitchReport
+	(*Prefix)(nil),                // 85: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 86: swarmnet.v1.Subnet
+	(*IPAMConfig)(nil),            // 87: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 88: swarmnet.v1.NetworkSpec
+	(*ServiceSpec)(nil),           // 89: swarmnet.v1.ServiceSpec
+	(*PortSpec)(nil),              // 90: swarmnet.v1.PortSpec
+	(*VIP)(nil),                   // 91: swarmnet.v1.VIP
+	(*UpdateStatus)(nil),          // 92: swarmnet.v1.UpdateStatus
+	(*ImageTag)(nil),              // 93: swarmnet.v1.ImageTag
+	(*Secret)(nil),                // 94: swarmnet.v1.Secret
+	(*FloatingSpec)(nil),          // 95: swarmnet.v1.FloatingSpec
+	(*VolumeReport)(nil),          // 96: swarmnet.v1.VolumeReport
+	(*BindReport)(nil),            // 97: swarmnet.v1.BindReport
+	(*FloatingReport)(nil),        // 98: swarmnet.v1.FloatingReport
+	(*Endpoint)(nil),              // 99: swarmnet.v1.Endpoint
+	(*Folder)(nil),                // 100: swarmnet.v1.Folder
+	(DesiredState)(0),             // 101: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 102: swarmnet.v1.TaskStatus
+	(*Cause)(nil),                 // 103: swarmnet.v1.Cause
+	(*NetworkAttachment)(nil),     // 104: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 105: google.protobuf.Duration
+	(*Slot)(nil),                  // 106: swarmnet.v1.Slot
+	(*VolumeCopy)(nil),            // 107: swarmnet.v1.VolumeCopy
+	(*BindSource)(nil),            // 108: swarmnet.v1.BindSource
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	62,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	64,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
 	1,   // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	63,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	64,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	65,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	65,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	66,  // 3: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	67,  // 4: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
 	3,   // 5: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
 	5,   // 6: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	66,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	68,  // 7: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
 	4,   // 8: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
 	2,   // 9: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	67,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	69,  // 10: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
 	6,   // 11: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
 	7,   // 12: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
 	8,   // 13: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
@@ -5987,14 +6192,14 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	18,  // 20: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
 	14,  // 21: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
 	16,  // 22: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
-	68,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	70,  // 23: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
 	19,  // 24: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
 	20,  // 25: swarmnet.v1.Command.change_subnets:type_name -> swarmnet.v1.ChangeSubnets
 	24,  // 26: swarmnet.v1.Command.finish_subnets:type_name -> swarmnet.v1.FinishSubnets
 	21,  // 27: swarmnet.v1.Command.update_network:type_name -> swarmnet.v1.UpdateNetwork
 	22,  // 28: swarmnet.v1.Command.advance_network:type_name -> swarmnet.v1.AdvanceNetwork
 	23,  // 29: swarmnet.v1.Command.change_endpoint:type_name -> swarmnet.v1.ChangeEndpoint
-	69,  // 30: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	71,  // 30: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
 	25,  // 31: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
 	27,  // 32: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
 	28,  // 33: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
@@ -6004,100 +6209,105 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	26,  // 37: swarmnet.v1.Command.take_ports:type_name -> swarmnet.v1.TakePorts
 	36,  // 38: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
 	37,  // 39: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
-	70,  // 40: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
+	72,  // 40: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
 	38,  // 41: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
 	39,  // 42: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
-	43,  // 43: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
+	45,  // 43: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
 	42,  // 44: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
 	40,  // 45: swarmnet.v1.Command.begin_move:type_name -> swarmnet.v1.BeginMove
 	41,  // 46: swarmnet.v1.Command.end_move:type_name -> swarmnet.v1.EndMove
-	71,  // 47: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	45,  // 48: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	46,  // 49: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	47,  // 50: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	48,  // 51: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	49,  // 52: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	44,  // 53: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
+	73,  // 47: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	47,  // 48: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	48,  // 49: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	49,  // 50: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	50,  // 51: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	51,  // 52: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	46,  // 53: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
 	31,  // 54: swarmnet.v1.Command.decide_volumes:type_name -> swarmnet.v1.DecideVolumes
 	33,  // 55: swarmnet.v1.Command.forget_volume:type_name -> swarmnet.v1.ForgetVolume
 	34,  // 56: swarmnet.v1.Command.put_image_tag:type_name -> swarmnet.v1.PutImageTag
-	52,  // 57: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	53,  // 58: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	50,  // 59: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
-	54,  // 60: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	72,  // 61: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	9,   // 62: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	65,  // 63: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	73,  // 64: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	67,  // 65: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	74,  // 66: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	75,  // 67: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	76,  // 68: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	76,  // 69: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	77,  // 70: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	73,  // 71: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	78,  // 72: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	79,  // 73: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	80,  // 74: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	81,  // 75: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
-	82,  // 76: swarmnet.v1.ReportPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
-	62,  // 77: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	83,  // 78: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	84,  // 79: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	85,  // 80: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
-	83,  // 81: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
-	83,  // 82: swarmnet.v1.ChangeSubnets.automatic:type_name -> swarmnet.v1.Prefix
-	86,  // 83: swarmnet.v1.UpdateNetwork.spec:type_name -> swarmnet.v1.NetworkSpec
-	85,  // 84: swarmnet.v1.UpdateNetwork.ipv6_subnets:type_name -> swarmnet.v1.IPAMConfig
-	83,  // 85: swarmnet.v1.ChangeEndpoint.add_addrs:type_name -> swarmnet.v1.Prefix
-	83,  // 86: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
-	87,  // 87: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	88,  // 88: swarmnet.v1.TakePorts.ports:type_name -> swarmnet.v1.PortSpec
-	89,  // 89: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	88,  // 90: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	90,  // 91: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	31,  // 92: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
-	32,  // 93: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
-	91,  // 94: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
-	92,  // 95: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	93,  // 96: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
-	94,  // 97: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
-	95,  // 98: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
-	62,  // 99: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	96,  // 100: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	97,  // 101: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	98,  // 102: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	99,  // 103: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
-	51,  // 104: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	71,  // 105: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	96,  // 106: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	100, // 107: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	101, // 108: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	71,  // 109: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
-	100, // 110: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	56,  // 111: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	58,  // 112: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	64,  // 113: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	67,  // 114: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	68,  // 115: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	69,  // 116: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	71,  // 117: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	96,  // 118: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	59,  // 119: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	60,  // 120: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	61,  // 121: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	72,  // 122: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	102, // 123: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	92,  // 124: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	70,  // 125: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	103, // 126: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
-	91,  // 127: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
-	55,  // 128: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	129, // [129:129] is the sub-list for method output_type
-	129, // [129:129] is the sub-list for method input_type
-	129, // [129:129] is the sub-list for extension type_name
-	129, // [129:129] is the sub-list for extension extendee
-	0,   // [0:129] is the sub-list for field type_name
+	43,  // 57: swarmnet.v1.Command.report_binds:type_name -> swarmnet.v1.ReportBinds
+	44,  // 58: swarmnet.v1.Command.tie_task:type_name -> swarmnet.v1.TieTask
+	54,  // 59: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	55,  // 60: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	52,  // 61: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
+	56,  // 62: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	74,  // 63: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	9,   // 64: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	67,  // 65: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	75,  // 66: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	69,  // 67: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	76,  // 68: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	77,  // 69: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	78,  // 70: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	78,  // 71: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	79,  // 72: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	75,  // 73: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	80,  // 74: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	81,  // 75: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	82,  // 76: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	83,  // 77: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
+	84,  // 78: swarmnet.v1.ReportPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
+	64,  // 79: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	85,  // 80: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	86,  // 81: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	87,  // 82: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
+	85,  // 83: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
+	85,  // 84: swarmnet.v1.ChangeSubnets.automatic:type_name -> swarmnet.v1.Prefix
+	88,  // 85: swarmnet.v1.UpdateNetwork.spec:type_name -> swarmnet.v1.NetworkSpec
+	87,  // 86: swarmnet.v1.UpdateNetwork.ipv6_subnets:type_name -> swarmnet.v1.IPAMConfig
+	85,  // 87: swarmnet.v1.ChangeEndpoint.add_addrs:type_name -> swarmnet.v1.Prefix
+	85,  // 88: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
+	89,  // 89: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	90,  // 90: swarmnet.v1.TakePorts.ports:type_name -> swarmnet.v1.PortSpec
+	91,  // 91: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	90,  // 92: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	92,  // 93: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	31,  // 94: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
+	32,  // 95: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
+	93,  // 96: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
+	94,  // 97: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	95,  // 98: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	96,  // 99: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
+	97,  // 100: swarmnet.v1.ReportBinds.reports:type_name -> swarmnet.v1.BindReport
+	98,  // 101: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	64,  // 102: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	99,  // 103: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	100, // 104: swarmnet.v1.AssignTask.new_folders:type_name -> swarmnet.v1.Folder
+	101, // 105: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	102, // 106: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	103, // 107: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
+	53,  // 108: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	73,  // 109: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	99,  // 110: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	104, // 111: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	105, // 112: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	73,  // 113: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
+	104, // 114: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	58,  // 115: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	60,  // 116: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	66,  // 117: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	69,  // 118: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	70,  // 119: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	71,  // 120: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	73,  // 121: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	99,  // 122: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	61,  // 123: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	62,  // 124: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	63,  // 125: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	74,  // 126: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	106, // 127: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	94,  // 128: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	72,  // 129: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	107, // 130: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
+	93,  // 131: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
+	108, // 132: swarmnet.v1.SnapshotItem.bind_source:type_name -> swarmnet.v1.BindSource
+	57,  // 133: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	134, // [134:134] is the sub-list for method output_type
+	134, // [134:134] is the sub-list for method input_type
+	134, // [134:134] is the sub-list for extension type_name
+	134, // [134:134] is the sub-list for extension extendee
+	0,   // [0:134] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -6107,6 +6317,7 @@ func file_swarmnet_v1_command_proto_init() {
 	}
 	file_swarmnet_v1_access_proto_init()
 	file_swarmnet_v1_auth_proto_init()
+	file_swarmnet_v1_binds_proto_init()
 	file_swarmnet_v1_imagetags_proto_init()
 	file_swarmnet_v1_level_proto_init()
 	file_swarmnet_v1_objects_proto_init()
@@ -6184,6 +6395,8 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_DecideVolumes)(nil),
 		(*Command_ForgetVolume)(nil),
 		(*Command_PutImageTag)(nil),
+		(*Command_ReportBinds)(nil),
+		(*Command_TieTask)(nil),
 		(*Command_CreateAttachment)(nil),
 		(*Command_RemoveAttachment)(nil),
 		(*Command_ReportUse)(nil),
@@ -6194,7 +6407,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[57].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[59].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -6211,6 +6424,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*SnapshotItem_Floating)(nil),
 		(*SnapshotItem_Volume)(nil),
 		(*SnapshotItem_ImageTag)(nil),
+		(*SnapshotItem_BindSource)(nil),
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -6218,7 +6432,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   62,
+			NumMessages:   64,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -3782,112 +3782,11 @@ func (x *FieldChange) GetNew() string {
 	return ""
 }
 
-// FindRoomRequest has services that are to share a node.
-type FindRoomRequest struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// The services. Their networks and secrets need not exist, and are ignored.
-	Services []*ServiceSpec `protobuf:"bytes,1,rep,name=services,proto3" json:"services,omitempty"`
-	// Other new services, whose constraints allow one node each. They take their room first.
-	Placed        []*ServiceSpec `protobuf:"bytes,2,rep,name=placed,proto3" json:"placed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FindRoomRequest) Reset() {
-	*x = FindRoomRequest{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[52]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FindRoomRequest) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FindRoomRequest) ProtoMessage() {}
-
-func (x *FindRoomRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[52]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FindRoomRequest.ProtoReflect.Descriptor instead.
-func (*FindRoomRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{52}
-}
-
-func (x *FindRoomRequest) GetServices() []*ServiceSpec {
-	if x != nil {
-		return x.Services
-	}
-	return nil
-}
-
-func (x *FindRoomRequest) GetPlaced() []*ServiceSpec {
-	if x != nil {
-		return x.Placed
-	}
-	return nil
-}
-
-// FindRoomResponse is the result of FindRoom.
-type FindRoomResponse struct {
-	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ids of the nodes.
-	Nodes         []string `protobuf:"bytes,1,rep,name=nodes,proto3" json:"nodes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *FindRoomResponse) Reset() {
-	*x = FindRoomResponse{}
-	mi := &file_swarmnet_v1_control_proto_msgTypes[53]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *FindRoomResponse) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*FindRoomResponse) ProtoMessage() {}
-
-func (x *FindRoomResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_control_proto_msgTypes[53]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use FindRoomResponse.ProtoReflect.Descriptor instead.
-func (*FindRoomResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_control_proto_rawDescGZIP(), []int{53}
-}
-
-func (x *FindRoomResponse) GetNodes() []string {
-	if x != nil {
-		return x.Nodes
-	}
-	return nil
-}
-
 var File_swarmnet_v1_control_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/control.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\x1d\n" +
+	"\x19swarmnet/v1/control.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/binds.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\x1d\n" +
 	"\tObjectRef\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\"j\n" +
 	"\x12ReleaseSlotRequest\x12\x18\n" +
@@ -4159,12 +4058,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new\"y\n" +
-	"\x0fFindRoomRequest\x124\n" +
-	"\bservices\x18\x01 \x03(\v2\x18.swarmnet.v1.ServiceSpecR\bservices\x120\n" +
-	"\x06placed\x18\x02 \x03(\v2\x18.swarmnet.v1.ServiceSpecR\x06placed\"(\n" +
-	"\x10FindRoomResponse\x12\x14\n" +
-	"\x05nodes\x18\x01 \x03(\tR\x05nodes2\x9a\"\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\x9d\"\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -4195,8 +4089,8 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vReleaseSlot\x12\x1f.swarmnet.v1.ReleaseSlotRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12p\n" +
 	"\x12ListClusterVolumes\x12&.swarmnet.v1.ListClusterVolumesRequest\x1a'.swarmnet.v1.ListClusterVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12^\n" +
 	"\fForgetVolume\x12 .swarmnet.v1.ForgetVolumeRequest\x1a!.swarmnet.v1.ForgetVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12d\n" +
-	"\x0eActivateVolume\x12\".swarmnet.v1.ActivateVolumeRequest\x1a#.swarmnet.v1.ActivateVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12R\n" +
-	"\bFindRoom\x12\x1c.swarmnet.v1.FindRoomRequest\x1a\x1d.swarmnet.v1.FindRoomResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12U\n" +
+	"\x0eActivateVolume\x12\".swarmnet.v1.ActivateVolumeRequest\x1a#.swarmnet.v1.ActivateVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
+	"\tPlanBinds\x12\x1d.swarmnet.v1.PlanBindsRequest\x1a\x1e.swarmnet.v1.PlanBindsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
 	"\tFindPaths\x12\x1d.swarmnet.v1.FindPathsRequest\x1a\x1e.swarmnet.v1.FindPathsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12m\n" +
 	"\x11RebalanceServices\x12%.swarmnet.v1.RebalanceServicesRequest\x1a&.swarmnet.v1.RebalanceServicesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
 	"\x0fRollbackService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12^\n" +
@@ -4234,7 +4128,7 @@ func file_swarmnet_v1_control_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_control_proto_rawDescData
 }
 
-var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 55)
+var file_swarmnet_v1_control_proto_msgTypes = make([]protoimpl.MessageInfo, 53)
 var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*ObjectRef)(nil),                     // 0: swarmnet.v1.ObjectRef
 	(*ReleaseSlotRequest)(nil),            // 1: swarmnet.v1.ReleaseSlotRequest
@@ -4288,52 +4182,52 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*EventsRequest)(nil),                 // 49: swarmnet.v1.EventsRequest
 	(*Event)(nil),                         // 50: swarmnet.v1.Event
 	(*FieldChange)(nil),                   // 51: swarmnet.v1.FieldChange
-	(*FindRoomRequest)(nil),               // 52: swarmnet.v1.FindRoomRequest
-	(*FindRoomResponse)(nil),              // 53: swarmnet.v1.FindRoomResponse
-	nil,                                   // 54: swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	(*Service)(nil),                       // 55: swarmnet.v1.Service
-	(*Cause)(nil),                         // 56: swarmnet.v1.Cause
-	(*ClusterSpec)(nil),                   // 57: swarmnet.v1.ClusterSpec
-	(*fieldmaskpb.FieldMask)(nil),         // 58: google.protobuf.FieldMask
-	(Role)(0),                             // 59: swarmnet.v1.Role
-	(*durationpb.Duration)(nil),           // 60: google.protobuf.Duration
-	(*LimitedToken)(nil),                  // 61: swarmnet.v1.LimitedToken
-	(Availability)(0),                     // 62: swarmnet.v1.Availability
-	(NodeState)(0),                        // 63: swarmnet.v1.NodeState
-	(*Node)(nil),                          // 64: swarmnet.v1.Node
-	(*NodeSpec)(nil),                      // 65: swarmnet.v1.NodeSpec
-	(*NetworkSpec)(nil),                   // 66: swarmnet.v1.NetworkSpec
-	(*Selector)(nil),                      // 67: swarmnet.v1.Selector
-	(*Network)(nil),                       // 68: swarmnet.v1.Network
-	(*IPAMConfig)(nil),                    // 69: swarmnet.v1.IPAMConfig
-	(*Prefix)(nil),                        // 70: swarmnet.v1.Prefix
-	(*FloatingSpec)(nil),                  // 71: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),               // 72: swarmnet.v1.FloatingAddress
-	(*ServiceSpec)(nil),                   // 73: swarmnet.v1.ServiceSpec
-	(*RegistryLogin)(nil),                 // 74: swarmnet.v1.RegistryLogin
-	(*PortSpec)(nil),                      // 75: swarmnet.v1.PortSpec
-	(ServiceMode)(0),                      // 76: swarmnet.v1.ServiceMode
-	(*PutSecretRequest)(nil),              // 77: swarmnet.v1.PutSecretRequest
-	(*SetServiceLoginRequest)(nil),        // 78: swarmnet.v1.SetServiceLoginRequest
-	(*timestamppb.Timestamp)(nil),         // 79: google.protobuf.Timestamp
-	(DesiredState)(0),                     // 80: swarmnet.v1.DesiredState
-	(TaskState)(0),                        // 81: swarmnet.v1.TaskState
-	(*Task)(nil),                          // 82: swarmnet.v1.Task
-	(*Endpoint)(nil),                      // 83: swarmnet.v1.Endpoint
-	(*Cluster)(nil),                       // 84: swarmnet.v1.Cluster
-	(*Origin)(nil),                        // 85: swarmnet.v1.Origin
-	(*Sandbox)(nil),                       // 86: swarmnet.v1.Sandbox
-	(*ListClusterVolumesRequest)(nil),     // 87: swarmnet.v1.ListClusterVolumesRequest
-	(*ForgetVolumeRequest)(nil),           // 88: swarmnet.v1.ForgetVolumeRequest
-	(*ActivateVolumeRequest)(nil),         // 89: swarmnet.v1.ActivateVolumeRequest
-	(*FindPathsRequest)(nil),              // 90: swarmnet.v1.FindPathsRequest
-	(*ListSecretsRequest)(nil),            // 91: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),              // 92: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),           // 93: swarmnet.v1.RemoveSecretRequest
-	(*NodeDiff)(nil),                      // 94: swarmnet.v1.NodeDiff
-	(*ListClusterVolumesResponse)(nil),    // 95: swarmnet.v1.ListClusterVolumesResponse
-	(*ForgetVolumeResponse)(nil),          // 96: swarmnet.v1.ForgetVolumeResponse
-	(*ActivateVolumeResponse)(nil),        // 97: swarmnet.v1.ActivateVolumeResponse
+	nil,                                   // 52: swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	(*Service)(nil),                       // 53: swarmnet.v1.Service
+	(*Cause)(nil),                         // 54: swarmnet.v1.Cause
+	(*ClusterSpec)(nil),                   // 55: swarmnet.v1.ClusterSpec
+	(*fieldmaskpb.FieldMask)(nil),         // 56: google.protobuf.FieldMask
+	(Role)(0),                             // 57: swarmnet.v1.Role
+	(*durationpb.Duration)(nil),           // 58: google.protobuf.Duration
+	(*LimitedToken)(nil),                  // 59: swarmnet.v1.LimitedToken
+	(Availability)(0),                     // 60: swarmnet.v1.Availability
+	(NodeState)(0),                        // 61: swarmnet.v1.NodeState
+	(*Node)(nil),                          // 62: swarmnet.v1.Node
+	(*NodeSpec)(nil),                      // 63: swarmnet.v1.NodeSpec
+	(*NetworkSpec)(nil),                   // 64: swarmnet.v1.NetworkSpec
+	(*Selector)(nil),                      // 65: swarmnet.v1.Selector
+	(*Network)(nil),                       // 66: swarmnet.v1.Network
+	(*IPAMConfig)(nil),                    // 67: swarmnet.v1.IPAMConfig
+	(*Prefix)(nil),                        // 68: swarmnet.v1.Prefix
+	(*FloatingSpec)(nil),                  // 69: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),               // 70: swarmnet.v1.FloatingAddress
+	(*ServiceSpec)(nil),                   // 71: swarmnet.v1.ServiceSpec
+	(*RegistryLogin)(nil),                 // 72: swarmnet.v1.RegistryLogin
+	(*PortSpec)(nil),                      // 73: swarmnet.v1.PortSpec
+	(ServiceMode)(0),                      // 74: swarmnet.v1.ServiceMode
+	(*PutSecretRequest)(nil),              // 75: swarmnet.v1.PutSecretRequest
+	(*SetServiceLoginRequest)(nil),        // 76: swarmnet.v1.SetServiceLoginRequest
+	(*timestamppb.Timestamp)(nil),         // 77: google.protobuf.Timestamp
+	(DesiredState)(0),                     // 78: swarmnet.v1.DesiredState
+	(TaskState)(0),                        // 79: swarmnet.v1.TaskState
+	(*Task)(nil),                          // 80: swarmnet.v1.Task
+	(*Endpoint)(nil),                      // 81: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                       // 82: swarmnet.v1.Cluster
+	(*Origin)(nil),                        // 83: swarmnet.v1.Origin
+	(*Sandbox)(nil),                       // 84: swarmnet.v1.Sandbox
+	(*ListClusterVolumesRequest)(nil),     // 85: swarmnet.v1.ListClusterVolumesRequest
+	(*ForgetVolumeRequest)(nil),           // 86: swarmnet.v1.ForgetVolumeRequest
+	(*ActivateVolumeRequest)(nil),         // 87: swarmnet.v1.ActivateVolumeRequest
+	(*PlanBindsRequest)(nil),              // 88: swarmnet.v1.PlanBindsRequest
+	(*FindPathsRequest)(nil),              // 89: swarmnet.v1.FindPathsRequest
+	(*ListSecretsRequest)(nil),            // 90: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 91: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 92: swarmnet.v1.RemoveSecretRequest
+	(*NodeDiff)(nil),                      // 93: swarmnet.v1.NodeDiff
+	(*ListClusterVolumesResponse)(nil),    // 94: swarmnet.v1.ListClusterVolumesResponse
+	(*ForgetVolumeResponse)(nil),          // 95: swarmnet.v1.ForgetVolumeResponse
+	(*ActivateVolumeResponse)(nil),        // 96: swarmnet.v1.ActivateVolumeResponse
+	(*PlanBindsResponse)(nil),             // 97: swarmnet.v1.PlanBindsResponse
 	(*FindPathsResponse)(nil),             // 98: swarmnet.v1.FindPathsResponse
 	(*PutSecretResponse)(nil),             // 99: swarmnet.v1.PutSecretResponse
 	(*ListSecretsResponse)(nil),           // 100: swarmnet.v1.ListSecretsResponse
@@ -4343,183 +4237,181 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	5,   // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
-	55,  // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
+	53,  // 1: swarmnet.v1.RebalanceServicesResponse.services:type_name -> swarmnet.v1.Service
 	5,   // 2: swarmnet.v1.PreviewDrainResponse.moves:type_name -> swarmnet.v1.TaskMove
-	56,  // 3: swarmnet.v1.TaskMove.cause:type_name -> swarmnet.v1.Cause
-	57,  // 4: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
-	58,  // 5: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
-	59,  // 6: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	60,  // 7: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
-	61,  // 8: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
-	61,  // 9: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
-	54,  // 10: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
-	59,  // 11: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
-	59,  // 12: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
-	62,  // 13: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
-	63,  // 14: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
-	64,  // 15: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
+	54,  // 3: swarmnet.v1.TaskMove.cause:type_name -> swarmnet.v1.Cause
+	55,  // 4: swarmnet.v1.UpdateClusterRequest.spec:type_name -> swarmnet.v1.ClusterSpec
+	56,  // 5: swarmnet.v1.UpdateClusterRequest.update_mask:type_name -> google.protobuf.FieldMask
+	57,  // 6: swarmnet.v1.CreateJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	58,  // 7: swarmnet.v1.CreateJoinTokenRequest.lifetime:type_name -> google.protobuf.Duration
+	59,  // 8: swarmnet.v1.CreateJoinTokenResponse.record:type_name -> swarmnet.v1.LimitedToken
+	59,  // 9: swarmnet.v1.ListJoinTokensResponse.tokens:type_name -> swarmnet.v1.LimitedToken
+	52,  // 10: swarmnet.v1.ListJoinTokensResponse.ended:type_name -> swarmnet.v1.ListJoinTokensResponse.EndedEntry
+	57,  // 11: swarmnet.v1.GetJoinTokenRequest.role:type_name -> swarmnet.v1.Role
+	57,  // 12: swarmnet.v1.ListNodesRequest.roles:type_name -> swarmnet.v1.Role
+	60,  // 13: swarmnet.v1.ListNodesRequest.availabilities:type_name -> swarmnet.v1.Availability
+	61,  // 14: swarmnet.v1.ListNodesRequest.states:type_name -> swarmnet.v1.NodeState
+	62,  // 15: swarmnet.v1.ListNodesResponse.nodes:type_name -> swarmnet.v1.Node
 	16,  // 16: swarmnet.v1.ListNodesResponse.managers:type_name -> swarmnet.v1.ManagerStatus
-	65,  // 17: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
-	58,  // 18: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
-	66,  // 19: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	67,  // 20: swarmnet.v1.ListNetworksRequest.any_of:type_name -> swarmnet.v1.Selector
-	68,  // 21: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
+	63,  // 17: swarmnet.v1.UpdateNodeRequest.spec:type_name -> swarmnet.v1.NodeSpec
+	56,  // 18: swarmnet.v1.UpdateNodeRequest.update_mask:type_name -> google.protobuf.FieldMask
+	64,  // 19: swarmnet.v1.CreateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	65,  // 20: swarmnet.v1.ListNetworksRequest.any_of:type_name -> swarmnet.v1.Selector
+	66,  // 21: swarmnet.v1.ListNetworksResponse.networks:type_name -> swarmnet.v1.Network
 	24,  // 22: swarmnet.v1.ListNetworksResponse.statuses:type_name -> swarmnet.v1.NetworkStatus
-	69,  // 23: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
-	70,  // 24: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
-	66,  // 25: swarmnet.v1.UpdateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
-	58,  // 26: swarmnet.v1.UpdateNetworkRequest.update_mask:type_name -> google.protobuf.FieldMask
-	71,  // 27: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	72,  // 28: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
-	71,  // 29: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
-	58,  // 30: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
-	73,  // 31: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	74,  // 32: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
-	73,  // 33: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
-	73,  // 34: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
-	58,  // 35: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
-	75,  // 36: swarmnet.v1.TakePortsRequest.ports:type_name -> swarmnet.v1.PortSpec
-	76,  // 37: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
-	67,  // 38: swarmnet.v1.ListServicesRequest.any_of:type_name -> swarmnet.v1.Selector
-	58,  // 39: swarmnet.v1.ListServicesRequest.read_mask:type_name -> google.protobuf.FieldMask
-	55,  // 40: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
-	60,  // 41: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
+	67,  // 23: swarmnet.v1.UpdateNetworkRequest.add_subnets:type_name -> swarmnet.v1.IPAMConfig
+	68,  // 24: swarmnet.v1.UpdateNetworkRequest.remove_subnets:type_name -> swarmnet.v1.Prefix
+	64,  // 25: swarmnet.v1.UpdateNetworkRequest.spec:type_name -> swarmnet.v1.NetworkSpec
+	56,  // 26: swarmnet.v1.UpdateNetworkRequest.update_mask:type_name -> google.protobuf.FieldMask
+	69,  // 27: swarmnet.v1.CreateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	70,  // 28: swarmnet.v1.ListFloatingAddressesResponse.addresses:type_name -> swarmnet.v1.FloatingAddress
+	69,  // 29: swarmnet.v1.UpdateFloatingAddressRequest.spec:type_name -> swarmnet.v1.FloatingSpec
+	56,  // 30: swarmnet.v1.UpdateFloatingAddressRequest.update_mask:type_name -> google.protobuf.FieldMask
+	71,  // 31: swarmnet.v1.CreateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	72,  // 32: swarmnet.v1.CreateServiceRequest.login:type_name -> swarmnet.v1.RegistryLogin
+	71,  // 33: swarmnet.v1.CreateServiceRequest.companions:type_name -> swarmnet.v1.ServiceSpec
+	71,  // 34: swarmnet.v1.UpdateServiceRequest.spec:type_name -> swarmnet.v1.ServiceSpec
+	56,  // 35: swarmnet.v1.UpdateServiceRequest.update_mask:type_name -> google.protobuf.FieldMask
+	73,  // 36: swarmnet.v1.TakePortsRequest.ports:type_name -> swarmnet.v1.PortSpec
+	74,  // 37: swarmnet.v1.ListServicesRequest.modes:type_name -> swarmnet.v1.ServiceMode
+	65,  // 38: swarmnet.v1.ListServicesRequest.any_of:type_name -> swarmnet.v1.Selector
+	56,  // 39: swarmnet.v1.ListServicesRequest.read_mask:type_name -> google.protobuf.FieldMask
+	53,  // 40: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
+	58,  // 41: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
 	21,  // 42: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
 	25,  // 43: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
-	77,  // 44: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
+	75,  // 44: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
 	33,  // 45: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
 	34,  // 46: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
-	78,  // 47: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
+	76,  // 47: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
 	0,   // 48: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
 	35,  // 49: swarmnet.v1.CheckChangesRequest.take_ports:type_name -> swarmnet.v1.TakePortsRequest
 	42,  // 50: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
-	79,  // 51: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	79,  // 52: swarmnet.v1.ServiceLogsRequest.until:type_name -> google.protobuf.Timestamp
-	79,  // 53: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	80,  // 54: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	81,  // 55: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	67,  // 56: swarmnet.v1.ListTasksRequest.any_of:type_name -> swarmnet.v1.Selector
-	82,  // 57: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	83,  // 58: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	83,  // 59: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	79,  // 60: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	79,  // 61: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	79,  // 62: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	84,  // 63: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	64,  // 64: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	68,  // 65: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	55,  // 66: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	82,  // 67: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	83,  // 68: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	72,  // 69: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
-	85,  // 70: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	77,  // 51: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	77,  // 52: swarmnet.v1.ServiceLogsRequest.until:type_name -> google.protobuf.Timestamp
+	77,  // 53: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	78,  // 54: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	79,  // 55: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	65,  // 56: swarmnet.v1.ListTasksRequest.any_of:type_name -> swarmnet.v1.Selector
+	80,  // 57: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	81,  // 58: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	81,  // 59: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	77,  // 60: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	77,  // 61: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	77,  // 62: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	82,  // 63: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	62,  // 64: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	66,  // 65: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	53,  // 66: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	80,  // 67: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	81,  // 68: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	70,  // 69: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	83,  // 70: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
 	51,  // 71: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	86,  // 72: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
-	73,  // 73: swarmnet.v1.FindRoomRequest.services:type_name -> swarmnet.v1.ServiceSpec
-	73,  // 74: swarmnet.v1.FindRoomRequest.placed:type_name -> swarmnet.v1.ServiceSpec
-	6,   // 75: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	7,   // 76: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	8,   // 77: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	10,  // 78: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,   // 79: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	13,  // 80: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	15,  // 81: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,   // 82: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	18,  // 83: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	0,   // 84: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
-	19,  // 85: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,   // 86: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
-	0,   // 87: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	21,  // 88: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	22,  // 89: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,   // 90: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	25,  // 91: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
-	0,   // 92: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	33,  // 93: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	34,  // 94: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	35,  // 95: swarmnet.v1.Control.TakePorts:input_type -> swarmnet.v1.TakePortsRequest
-	1,   // 96: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	87,  // 97: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
-	88,  // 98: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
-	89,  // 99: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
-	52,  // 100: swarmnet.v1.Control.FindRoom:input_type -> swarmnet.v1.FindRoomRequest
-	90,  // 101: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
-	2,   // 102: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,   // 103: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	36,  // 104: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,   // 105: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	38,  // 106: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,   // 107: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	27,  // 108: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	28,  // 109: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,   // 110: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	30,  // 111: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	31,  // 112: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,   // 113: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	77,  // 114: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	91,  // 115: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	92,  // 116: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	93,  // 117: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	78,  // 118: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	40,  // 119: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
-	43,  // 120: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	45,  // 121: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	47,  // 122: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	49,  // 123: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	84,  // 124: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	84,  // 125: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	9,   // 126: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	11,  // 127: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	12,  // 128: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	14,  // 129: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	17,  // 130: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	64,  // 131: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	64,  // 132: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	64,  // 133: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
-	20,  // 134: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	4,   // 135: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
-	94,  // 136: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	68,  // 137: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	23,  // 138: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	68,  // 139: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	68,  // 140: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	26,  // 141: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	55,  // 142: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	55,  // 143: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	55,  // 144: swarmnet.v1.Control.TakePorts:output_type -> swarmnet.v1.Service
-	55,  // 145: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	95,  // 146: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
-	96,  // 147: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
-	97,  // 148: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
-	53,  // 149: swarmnet.v1.Control.FindRoom:output_type -> swarmnet.v1.FindRoomResponse
-	98,  // 150: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
-	3,   // 151: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	55,  // 152: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	37,  // 153: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	55,  // 154: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	55,  // 155: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	39,  // 156: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	72,  // 157: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	29,  // 158: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	72,  // 159: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	72,  // 160: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	72,  // 161: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	32,  // 162: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	99,  // 163: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	100, // 164: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	101, // 165: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	102, // 166: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	103, // 167: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	41,  // 168: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
-	44,  // 169: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	46,  // 170: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	48,  // 171: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	50,  // 172: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	124, // [124:173] is the sub-list for method output_type
-	75,  // [75:124] is the sub-list for method input_type
-	75,  // [75:75] is the sub-list for extension type_name
-	75,  // [75:75] is the sub-list for extension extendee
-	0,   // [0:75] is the sub-list for field type_name
+	84,  // 72: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
+	6,   // 73: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	7,   // 74: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	8,   // 75: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	10,  // 76: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,   // 77: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	13,  // 78: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	15,  // 79: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,   // 80: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	18,  // 81: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	0,   // 82: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
+	19,  // 83: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,   // 84: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
+	0,   // 85: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	21,  // 86: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	22,  // 87: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,   // 88: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	25,  // 89: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,   // 90: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	33,  // 91: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	34,  // 92: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	35,  // 93: swarmnet.v1.Control.TakePorts:input_type -> swarmnet.v1.TakePortsRequest
+	1,   // 94: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	85,  // 95: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
+	86,  // 96: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
+	87,  // 97: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
+	88,  // 98: swarmnet.v1.Control.PlanBinds:input_type -> swarmnet.v1.PlanBindsRequest
+	89,  // 99: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
+	2,   // 100: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 101: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	36,  // 102: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 103: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	38,  // 104: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 105: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	27,  // 106: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	28,  // 107: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 108: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	30,  // 109: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	31,  // 110: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 111: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	75,  // 112: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	90,  // 113: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	91,  // 114: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	92,  // 115: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	76,  // 116: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	40,  // 117: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	43,  // 118: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	45,  // 119: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	47,  // 120: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	49,  // 121: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	82,  // 122: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	82,  // 123: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	9,   // 124: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	11,  // 125: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	12,  // 126: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	14,  // 127: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	17,  // 128: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	62,  // 129: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	62,  // 130: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	62,  // 131: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
+	20,  // 132: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	4,   // 133: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
+	93,  // 134: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	66,  // 135: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	23,  // 136: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	66,  // 137: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	66,  // 138: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	26,  // 139: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	53,  // 140: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	53,  // 141: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	53,  // 142: swarmnet.v1.Control.TakePorts:output_type -> swarmnet.v1.Service
+	53,  // 143: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	94,  // 144: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
+	95,  // 145: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
+	96,  // 146: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
+	97,  // 147: swarmnet.v1.Control.PlanBinds:output_type -> swarmnet.v1.PlanBindsResponse
+	98,  // 148: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
+	3,   // 149: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	53,  // 150: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	37,  // 151: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	53,  // 152: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	53,  // 153: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	39,  // 154: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	70,  // 155: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	29,  // 156: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	70,  // 157: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 158: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 159: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	32,  // 160: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	99,  // 161: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	100, // 162: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	101, // 163: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	102, // 164: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	103, // 165: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	41,  // 166: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	44,  // 167: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	46,  // 168: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	48,  // 169: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	50,  // 170: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	122, // [122:171] is the sub-list for method output_type
+	73,  // [73:122] is the sub-list for method input_type
+	73,  // [73:73] is the sub-list for extension type_name
+	73,  // [73:73] is the sub-list for extension extendee
+	0,   // [0:73] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -4528,6 +4420,7 @@ func file_swarmnet_v1_control_proto_init() {
 		return
 	}
 	file_swarmnet_v1_auth_proto_init()
+	file_swarmnet_v1_binds_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_volumes_proto_init()
@@ -4556,7 +4449,7 @@ func file_swarmnet_v1_control_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_control_proto_rawDesc), len(file_swarmnet_v1_control_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   55,
+			NumMessages:   53,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

@@ -44,7 +44,7 @@ const (
 	Control_ListClusterVolumes_FullMethodName    = "/swarmnet.v1.Control/ListClusterVolumes"
 	Control_ForgetVolume_FullMethodName          = "/swarmnet.v1.Control/ForgetVolume"
 	Control_ActivateVolume_FullMethodName        = "/swarmnet.v1.Control/ActivateVolume"
-	Control_FindRoom_FullMethodName              = "/swarmnet.v1.Control/FindRoom"
+	Control_PlanBinds_FullMethodName             = "/swarmnet.v1.Control/PlanBinds"
 	Control_FindPaths_FullMethodName             = "/swarmnet.v1.Control/FindPaths"
 	Control_RebalanceServices_FullMethodName     = "/swarmnet.v1.Control/RebalanceServices"
 	Control_RollbackService_FullMethodName       = "/swarmnet.v1.Control/RollbackService"
@@ -168,8 +168,9 @@ type ControlClient interface {
 	ForgetVolume(ctx context.Context, in *ForgetVolumeRequest, opts ...grpc.CallOption) (*ForgetVolumeResponse, error)
 	// ActivateVolume makes an imported copy of a volume current, and releases its services to that node.
 	ActivateVolume(ctx context.Context, in *ActivateVolumeRequest, opts ...grpc.CallOption) (*ActivateVolumeResponse, error)
-	// FindRoom tells which nodes could run all tasks of some new services together. It changes nothing.
-	FindRoom(ctx context.Context, in *FindRoomRequest, opts ...grpc.CallOption) (*FindRoomResponse, error)
+	// PlanBinds tells where the services of a stack would find the sources of their bind mounts, and which folders a
+	// deploy must create. It changes nothing.
+	PlanBinds(ctx context.Context, in *PlanBindsRequest, opts ...grpc.CallOption) (*PlanBindsResponse, error)
 	// FindPaths asks all nodes whether they have paths, such as the sources of bind mounts. It can also create them.
 	FindPaths(ctx context.Context, in *FindPathsRequest, opts ...grpc.CallOption) (*FindPathsResponse, error)
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
@@ -487,10 +488,10 @@ func (c *controlClient) ActivateVolume(ctx context.Context, in *ActivateVolumeRe
 	return out, nil
 }
 
-func (c *controlClient) FindRoom(ctx context.Context, in *FindRoomRequest, opts ...grpc.CallOption) (*FindRoomResponse, error) {
+func (c *controlClient) PlanBinds(ctx context.Context, in *PlanBindsRequest, opts ...grpc.CallOption) (*PlanBindsResponse, error) {
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
-	out := new(FindRoomResponse)
-	err := c.cc.Invoke(ctx, Control_FindRoom_FullMethodName, in, out, cOpts...)
+	out := new(PlanBindsResponse)
+	err := c.cc.Invoke(ctx, Control_PlanBinds_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -846,8 +847,9 @@ type ControlServer interface {
 	ForgetVolume(context.Context, *ForgetVolumeRequest) (*ForgetVolumeResponse, error)
 	// ActivateVolume makes an imported copy of a volume current, and releases its services to that node.
 	ActivateVolume(context.Context, *ActivateVolumeRequest) (*ActivateVolumeResponse, error)
-	// FindRoom tells which nodes could run all tasks of some new services together. It changes nothing.
-	FindRoom(context.Context, *FindRoomRequest) (*FindRoomResponse, error)
+	// PlanBinds tells where the services of a stack would find the sources of their bind mounts, and which folders a
+	// deploy must create. It changes nothing.
+	PlanBinds(context.Context, *PlanBindsRequest) (*PlanBindsResponse, error)
 	// FindPaths asks all nodes whether they have paths, such as the sources of bind mounts. It can also create them.
 	FindPaths(context.Context, *FindPathsRequest) (*FindPathsResponse, error)
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
@@ -990,8 +992,8 @@ func (UnimplementedControlServer) ForgetVolume(context.Context, *ForgetVolumeReq
 func (UnimplementedControlServer) ActivateVolume(context.Context, *ActivateVolumeRequest) (*ActivateVolumeResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ActivateVolume not implemented")
 }
-func (UnimplementedControlServer) FindRoom(context.Context, *FindRoomRequest) (*FindRoomResponse, error) {
-	return nil, status.Error(codes.Unimplemented, "method FindRoom not implemented")
+func (UnimplementedControlServer) PlanBinds(context.Context, *PlanBindsRequest) (*PlanBindsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method PlanBinds not implemented")
 }
 func (UnimplementedControlServer) FindPaths(context.Context, *FindPathsRequest) (*FindPathsResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method FindPaths not implemented")
@@ -1533,20 +1535,20 @@ func _Control_ActivateVolume_Handler(srv interface{}, ctx context.Context, dec f
 	return interceptor(ctx, in, info, handler)
 }
 
-func _Control_FindRoom_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
-	in := new(FindRoomRequest)
+func _Control_PlanBinds_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(PlanBindsRequest)
 	if err := dec(in); err != nil {
 		return nil, err
 	}
 	if interceptor == nil {
-		return srv.(ControlServer).FindRoom(ctx, in)
+		return srv.(ControlServer).PlanBinds(ctx, in)
 	}
 	info := &grpc.UnaryServerInfo{
 		Server:     srv,
-		FullMethod: Control_FindRoom_FullMethodName,
+		FullMethod: Control_PlanBinds_FullMethodName,
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
-		return srv.(ControlServer).FindRoom(ctx, req.(*FindRoomRequest))
+		return srv.(ControlServer).PlanBinds(ctx, req.(*PlanBindsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -2048,8 +2050,8 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 			Handler:    _Control_ActivateVolume_Handler,
 		},
 		{
-			MethodName: "FindRoom",
-			Handler:    _Control_FindRoom_Handler,
+			MethodName: "PlanBinds",
+			Handler:    _Control_PlanBinds_Handler,
 		},
 		{
 			MethodName: "FindPaths",

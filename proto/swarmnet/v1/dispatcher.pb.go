@@ -204,6 +204,115 @@ func (x *VolumeRecords) GetCopies() []*VolumeCopy {
 	return nil
 }
 
+// BindReports has changed sources of bind mounts. The first messages of a stream have all.
+type BindReports struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Reports       []*BindReport          `protobuf:"bytes,1,rep,name=reports,proto3" json:"reports,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BindReports) Reset() {
+	*x = BindReports{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BindReports) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BindReports) ProtoMessage() {}
+
+func (x *BindReports) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BindReports.ProtoReflect.Descriptor instead.
+func (*BindReports) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *BindReports) GetReports() []*BindReport {
+	if x != nil {
+		return x.Reports
+	}
+	return nil
+}
+
+// WatchBinds has the sources of the bind mounts of services.
+type WatchBinds struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Paths to examine now, and to watch from now on. The value says whether a path needs a digest.
+	Paths map[string]bool `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"varint,2,opt,name=value"`
+	// Paths that are no longer watched.
+	Unused []string `protobuf:"bytes,2,rep,name=unused,proto3" json:"unused,omitempty"`
+	// This is the first such message of the stream, so no other paths are watched.
+	First         bool `protobuf:"varint,3,opt,name=first,proto3" json:"first,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *WatchBinds) Reset() {
+	*x = WatchBinds{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *WatchBinds) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*WatchBinds) ProtoMessage() {}
+
+func (x *WatchBinds) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use WatchBinds.ProtoReflect.Descriptor instead.
+func (*WatchBinds) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *WatchBinds) GetPaths() map[string]bool {
+	if x != nil {
+		return x.Paths
+	}
+	return nil
+}
+
+func (x *WatchBinds) GetUnused() []string {
+	if x != nil {
+		return x.Unused
+	}
+	return nil
+}
+
+func (x *WatchBinds) GetFirst() bool {
+	if x != nil {
+		return x.First
+	}
+	return false
+}
+
 type VolumeSizes struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Bytes by name. A volume that could not be measured in time is left out.
@@ -214,7 +323,7 @@ type VolumeSizes struct {
 
 func (x *VolumeSizes) Reset() {
 	*x = VolumeSizes{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -226,7 +335,7 @@ func (x *VolumeSizes) String() string {
 func (*VolumeSizes) ProtoMessage() {}
 
 func (x *VolumeSizes) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -239,7 +348,7 @@ func (x *VolumeSizes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSizes.ProtoReflect.Descriptor instead.
 func (*VolumeSizes) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *VolumeSizes) GetSizes() map[string]uint64 {
@@ -258,7 +367,7 @@ type ReportUseRequest struct {
 
 func (x *ReportUseRequest) Reset() {
 	*x = ReportUseRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -270,7 +379,7 @@ func (x *ReportUseRequest) String() string {
 func (*ReportUseRequest) ProtoMessage() {}
 
 func (x *ReportUseRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -283,7 +392,7 @@ func (x *ReportUseRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUseRequest.ProtoReflect.Descriptor instead.
 func (*ReportUseRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ReportUseRequest) GetUse() *AddressUse {
@@ -303,7 +412,7 @@ type ReportUseResponse struct {
 
 func (x *ReportUseResponse) Reset() {
 	*x = ReportUseResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -315,7 +424,7 @@ func (x *ReportUseResponse) String() string {
 func (*ReportUseResponse) ProtoMessage() {}
 
 func (x *ReportUseResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -328,7 +437,7 @@ func (x *ReportUseResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUseResponse.ProtoReflect.Descriptor instead.
 func (*ReportUseResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ReportUseResponse) GetWanted() bool {
@@ -358,7 +467,7 @@ type AttachRequest struct {
 
 func (x *AttachRequest) Reset() {
 	*x = AttachRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -370,7 +479,7 @@ func (x *AttachRequest) String() string {
 func (*AttachRequest) ProtoMessage() {}
 
 func (x *AttachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -383,7 +492,7 @@ func (x *AttachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachRequest.ProtoReflect.Descriptor instead.
 func (*AttachRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AttachRequest) GetSandbox() string {
@@ -438,7 +547,7 @@ type DrainRequest struct {
 
 func (x *DrainRequest) Reset() {
 	*x = DrainRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -450,7 +559,7 @@ func (x *DrainRequest) String() string {
 func (*DrainRequest) ProtoMessage() {}
 
 func (x *DrainRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -463,7 +572,7 @@ func (x *DrainRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainRequest.ProtoReflect.Descriptor instead.
 func (*DrainRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *DrainRequest) GetSandbox() string {
@@ -483,7 +592,7 @@ type DrainResponse struct {
 
 func (x *DrainResponse) Reset() {
 	*x = DrainResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -495,7 +604,7 @@ func (x *DrainResponse) String() string {
 func (*DrainResponse) ProtoMessage() {}
 
 func (x *DrainResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -508,7 +617,7 @@ func (x *DrainResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainResponse.ProtoReflect.Descriptor instead.
 func (*DrainResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *DrainResponse) GetSilent() []string {
@@ -530,7 +639,7 @@ type AttachResponse struct {
 
 func (x *AttachResponse) Reset() {
 	*x = AttachResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -542,7 +651,7 @@ func (x *AttachResponse) String() string {
 func (*AttachResponse) ProtoMessage() {}
 
 func (x *AttachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -555,7 +664,7 @@ func (x *AttachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AttachResponse.ProtoReflect.Descriptor instead.
 func (*AttachResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *AttachResponse) GetNetwork() *Network {
@@ -591,7 +700,7 @@ type DetachRequest struct {
 
 func (x *DetachRequest) Reset() {
 	*x = DetachRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -603,7 +712,7 @@ func (x *DetachRequest) String() string {
 func (*DetachRequest) ProtoMessage() {}
 
 func (x *DetachRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -616,7 +725,7 @@ func (x *DetachRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachRequest.ProtoReflect.Descriptor instead.
 func (*DetachRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *DetachRequest) GetSandbox() string {
@@ -643,7 +752,7 @@ type DetachResponse struct {
 
 func (x *DetachResponse) Reset() {
 	*x = DetachResponse{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -655,7 +764,7 @@ func (x *DetachResponse) String() string {
 func (*DetachResponse) ProtoMessage() {}
 
 func (x *DetachResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -668,7 +777,7 @@ func (x *DetachResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DetachResponse.ProtoReflect.Descriptor instead.
 func (*DetachResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *DetachResponse) GetRevision() uint64 {
@@ -692,6 +801,7 @@ type AgentMessage struct {
 	//	*AgentMessage_Answer
 	//	*AgentMessage_Floating
 	//	*AgentMessage_Volumes
+	//	*AgentMessage_Binds
 	Message       isAgentMessage_Message `protobuf_oneof:"message"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -699,7 +809,7 @@ type AgentMessage struct {
 
 func (x *AgentMessage) Reset() {
 	*x = AgentMessage{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -711,7 +821,7 @@ func (x *AgentMessage) String() string {
 func (*AgentMessage) ProtoMessage() {}
 
 func (x *AgentMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -724,7 +834,7 @@ func (x *AgentMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AgentMessage.ProtoReflect.Descriptor instead.
 func (*AgentMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *AgentMessage) GetMessage() isAgentMessage_Message {
@@ -815,6 +925,15 @@ func (x *AgentMessage) GetVolumes() *VolumeReports {
 	return nil
 }
 
+func (x *AgentMessage) GetBinds() *BindReports {
+	if x != nil {
+		if x, ok := x.Message.(*AgentMessage_Binds); ok {
+			return x.Binds
+		}
+	}
+	return nil
+}
+
 type isAgentMessage_Message interface {
 	isAgentMessage_Message()
 }
@@ -861,6 +980,10 @@ type AgentMessage_Volumes struct {
 	Volumes *VolumeReports `protobuf:"bytes,9,opt,name=volumes,proto3,oneof"`
 }
 
+type AgentMessage_Binds struct {
+	Binds *BindReports `protobuf:"bytes,10,opt,name=binds,proto3,oneof"`
+}
+
 func (*AgentMessage_Hello) isAgentMessage_Message() {}
 
 func (*AgentMessage_Heartbeat) isAgentMessage_Message() {}
@@ -879,6 +1002,8 @@ func (*AgentMessage_Floating) isAgentMessage_Message() {}
 
 func (*AgentMessage_Volumes) isAgentMessage_Message() {}
 
+func (*AgentMessage_Binds) isAgentMessage_Message() {}
+
 // FloatingReports has a report for each floating address that the node holds or fails to take.
 type FloatingReports struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -889,7 +1014,7 @@ type FloatingReports struct {
 
 func (x *FloatingReports) Reset() {
 	*x = FloatingReports{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -901,7 +1026,7 @@ func (x *FloatingReports) String() string {
 func (*FloatingReports) ProtoMessage() {}
 
 func (x *FloatingReports) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -914,7 +1039,7 @@ func (x *FloatingReports) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingReports.ProtoReflect.Descriptor instead.
 func (*FloatingReports) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *FloatingReports) GetReports() []*FloatingReport {
@@ -941,7 +1066,7 @@ type FloatingAnswer struct {
 
 func (x *FloatingAnswer) Reset() {
 	*x = FloatingAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1078,7 @@ func (x *FloatingAnswer) String() string {
 func (*FloatingAnswer) ProtoMessage() {}
 
 func (x *FloatingAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1091,7 @@ func (x *FloatingAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingAnswer.ProtoReflect.Descriptor instead.
 func (*FloatingAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *FloatingAnswer) GetInterface() string {
@@ -1014,7 +1139,7 @@ type Hello struct {
 
 func (x *Hello) Reset() {
 	*x = Hello{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1026,7 +1151,7 @@ func (x *Hello) String() string {
 func (*Hello) ProtoMessage() {}
 
 func (x *Hello) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1039,7 +1164,7 @@ func (x *Hello) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hello.ProtoReflect.Descriptor instead.
 func (*Hello) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *Hello) GetDescription() *NodeDescription {
@@ -1085,7 +1210,7 @@ type Heartbeat struct {
 
 func (x *Heartbeat) Reset() {
 	*x = Heartbeat{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1097,7 +1222,7 @@ func (x *Heartbeat) String() string {
 func (*Heartbeat) ProtoMessage() {}
 
 func (x *Heartbeat) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1110,7 +1235,7 @@ func (x *Heartbeat) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Heartbeat.ProtoReflect.Descriptor instead.
 func (*Heartbeat) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
 }
 
 type TaskStatuses struct {
@@ -1122,7 +1247,7 @@ type TaskStatuses struct {
 
 func (x *TaskStatuses) Reset() {
 	*x = TaskStatuses{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1134,7 +1259,7 @@ func (x *TaskStatuses) String() string {
 func (*TaskStatuses) ProtoMessage() {}
 
 func (x *TaskStatuses) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1147,7 +1272,7 @@ func (x *TaskStatuses) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatuses.ProtoReflect.Descriptor instead.
 func (*TaskStatuses) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *TaskStatuses) GetUpdates() []*TaskStatusUpdate {
@@ -1168,7 +1293,7 @@ type TaskStatusUpdate struct {
 
 func (x *TaskStatusUpdate) Reset() {
 	*x = TaskStatusUpdate{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1180,7 +1305,7 @@ func (x *TaskStatusUpdate) String() string {
 func (*TaskStatusUpdate) ProtoMessage() {}
 
 func (x *TaskStatusUpdate) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1193,7 +1318,7 @@ func (x *TaskStatusUpdate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskStatusUpdate.ProtoReflect.Descriptor instead.
 func (*TaskStatusUpdate) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *TaskStatusUpdate) GetTask() string {
@@ -1218,7 +1343,7 @@ type Resync struct {
 
 func (x *Resync) Reset() {
 	*x = Resync{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1230,7 +1355,7 @@ func (x *Resync) String() string {
 func (*Resync) ProtoMessage() {}
 
 func (x *Resync) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1243,7 +1368,7 @@ func (x *Resync) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Resync.ProtoReflect.Descriptor instead.
 func (*Resync) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
 }
 
 // DegradedPorts reports the parts of the desired state that the node cannot apply.
@@ -1263,7 +1388,7 @@ type DegradedPorts struct {
 
 func (x *DegradedPorts) Reset() {
 	*x = DegradedPorts{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1275,7 +1400,7 @@ func (x *DegradedPorts) String() string {
 func (*DegradedPorts) ProtoMessage() {}
 
 func (x *DegradedPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1288,7 +1413,7 @@ func (x *DegradedPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DegradedPorts.ProtoReflect.Descriptor instead.
 func (*DegradedPorts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DegradedPorts) GetPorts() []*DegradedPort {
@@ -1329,7 +1454,7 @@ type Applied struct {
 
 func (x *Applied) Reset() {
 	*x = Applied{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1341,7 +1466,7 @@ func (x *Applied) String() string {
 func (*Applied) ProtoMessage() {}
 
 func (x *Applied) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1354,7 +1479,7 @@ func (x *Applied) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Applied.ProtoReflect.Descriptor instead.
 func (*Applied) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Applied) GetRevision() uint64 {
@@ -1375,6 +1500,7 @@ type ManagerMessage struct {
 	//	*ManagerMessage_StatusesCommitted
 	//	*ManagerMessage_Question
 	//	*ManagerMessage_Volumes
+	//	*ManagerMessage_WatchBinds
 	Message isManagerMessage_Message `protobuf_oneof:"message"`
 	// Only in a heartbeat, which has no message: the revision up to which the assignments that were sent are current.
 	ConfirmedRevision uint64 `protobuf:"varint,7,opt,name=confirmed_revision,json=confirmedRevision,proto3" json:"confirmed_revision,omitempty"`
@@ -1384,7 +1510,7 @@ type ManagerMessage struct {
 
 func (x *ManagerMessage) Reset() {
 	*x = ManagerMessage{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1396,7 +1522,7 @@ func (x *ManagerMessage) String() string {
 func (*ManagerMessage) ProtoMessage() {}
 
 func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1409,7 +1535,7 @@ func (x *ManagerMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ManagerMessage.ProtoReflect.Descriptor instead.
 func (*ManagerMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *ManagerMessage) GetMessage() isManagerMessage_Message {
@@ -1473,6 +1599,15 @@ func (x *ManagerMessage) GetVolumes() *VolumeRecords {
 	return nil
 }
 
+func (x *ManagerMessage) GetWatchBinds() *WatchBinds {
+	if x != nil {
+		if x, ok := x.Message.(*ManagerMessage_WatchBinds); ok {
+			return x.WatchBinds
+		}
+	}
+	return nil
+}
+
 func (x *ManagerMessage) GetConfirmedRevision() uint64 {
 	if x != nil {
 		return x.ConfirmedRevision
@@ -1514,6 +1649,11 @@ type ManagerMessage_Volumes struct {
 	Volumes *VolumeRecords `protobuf:"bytes,6,opt,name=volumes,proto3,oneof"`
 }
 
+type ManagerMessage_WatchBinds struct {
+	// Changes the paths about which the agent reports.
+	WatchBinds *WatchBinds `protobuf:"bytes,8,opt,name=watch_binds,json=watchBinds,proto3,oneof"`
+}
+
 func (*ManagerMessage_Welcome) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Complete) isManagerMessage_Message() {}
@@ -1525,6 +1665,8 @@ func (*ManagerMessage_StatusesCommitted) isManagerMessage_Message() {}
 func (*ManagerMessage_Question) isManagerMessage_Message() {}
 
 func (*ManagerMessage_Volumes) isManagerMessage_Message() {}
+
+func (*ManagerMessage_WatchBinds) isManagerMessage_Message() {}
 
 // Question is a request to an agent. If the agent does not know the kind of question, it answers with an error.
 type Question struct {
@@ -1548,6 +1690,7 @@ type Question struct {
 	//	*Question_Images
 	//	*Question_KeepImage
 	//	*Question_Paths
+	//	*Question_Binds
 	//	*Question_Usage
 	What          isQuestion_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
@@ -1556,7 +1699,7 @@ type Question struct {
 
 func (x *Question) Reset() {
 	*x = Question{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1568,7 +1711,7 @@ func (x *Question) String() string {
 func (*Question) ProtoMessage() {}
 
 func (x *Question) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1581,7 +1724,7 @@ func (x *Question) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Question.ProtoReflect.Descriptor instead.
 func (*Question) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Question) GetId() uint64 {
@@ -1733,6 +1876,15 @@ func (x *Question) GetPaths() *FindPathsRequest {
 	return nil
 }
 
+func (x *Question) GetBinds() *WatchBinds {
+	if x != nil {
+		if x, ok := x.What.(*Question_Binds); ok {
+			return x.Binds
+		}
+	}
+	return nil
+}
+
 func (x *Question) GetUsage() *ListUsageRequest {
 	if x != nil {
 		if x, ok := x.What.(*Question_Usage); ok {
@@ -1821,6 +1973,11 @@ type Question_Paths struct {
 	Paths *FindPathsRequest `protobuf:"bytes,16,opt,name=paths,proto3,oneof"`
 }
 
+type Question_Binds struct {
+	// Requests reports about some paths now.
+	Binds *WatchBinds `protobuf:"bytes,19,opt,name=binds,proto3,oneof"`
+}
+
 type Question_Usage struct {
 	// Requests a measurement of the resource usage.
 	Usage *ListUsageRequest `protobuf:"bytes,70,opt,name=usage,proto3,oneof"`
@@ -1856,6 +2013,8 @@ func (*Question_KeepImage) isQuestion_What() {}
 
 func (*Question_Paths) isQuestion_What() {}
 
+func (*Question_Binds) isQuestion_What() {}
+
 func (*Question_Usage) isQuestion_What() {}
 
 type DriftQuestion struct {
@@ -1870,7 +2029,7 @@ type DriftQuestion struct {
 
 func (x *DriftQuestion) Reset() {
 	*x = DriftQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1882,7 +2041,7 @@ func (x *DriftQuestion) String() string {
 func (*DriftQuestion) ProtoMessage() {}
 
 func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1895,7 +2054,7 @@ func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftQuestion.ProtoReflect.Descriptor instead.
 func (*DriftQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *DriftQuestion) GetWait() bool {
@@ -1924,7 +2083,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1936,7 +2095,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1949,7 +2108,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *AskRequest) GetNode() string {
@@ -1990,7 +2149,7 @@ type LogsQuestion struct {
 
 func (x *LogsQuestion) Reset() {
 	*x = LogsQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2161,7 @@ func (x *LogsQuestion) String() string {
 func (*LogsQuestion) ProtoMessage() {}
 
 func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2174,7 @@ func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuestion.ProtoReflect.Descriptor instead.
 func (*LogsQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *LogsQuestion) GetTask() string {
@@ -2084,7 +2243,7 @@ type LogsAnswer struct {
 
 func (x *LogsAnswer) Reset() {
 	*x = LogsAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2096,7 +2255,7 @@ func (x *LogsAnswer) String() string {
 func (*LogsAnswer) ProtoMessage() {}
 
 func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2109,7 +2268,7 @@ func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsAnswer.ProtoReflect.Descriptor instead.
 func (*LogsAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LogsAnswer) GetLines() []*LogChunk {
@@ -2160,6 +2319,7 @@ type Answer struct {
 	//	*Answer_VolumeSizes
 	//	*Answer_Images
 	//	*Answer_Paths
+	//	*Answer_Binds
 	//	*Answer_Usage
 	What          isAnswer_What `protobuf_oneof:"what"`
 	unknownFields protoimpl.UnknownFields
@@ -2168,7 +2328,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2180,7 +2340,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2193,7 +2353,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -2336,6 +2496,15 @@ func (x *Answer) GetPaths() *NodePaths {
 	return nil
 }
 
+func (x *Answer) GetBinds() *BindReports {
+	if x != nil {
+		if x, ok := x.What.(*Answer_Binds); ok {
+			return x.Binds
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetUsage() *NodeUsage {
 	if x != nil {
 		if x, ok := x.What.(*Answer_Usage); ok {
@@ -2407,6 +2576,10 @@ type Answer_Paths struct {
 	Paths *NodePaths `protobuf:"bytes,16,opt,name=paths,proto3,oneof"`
 }
 
+type Answer_Binds struct {
+	Binds *BindReports `protobuf:"bytes,19,opt,name=binds,proto3,oneof"`
+}
+
 type Answer_Usage struct {
 	Usage *NodeUsage `protobuf:"bytes,70,opt,name=usage,proto3,oneof"`
 }
@@ -2439,6 +2612,8 @@ func (*Answer_Images) isAnswer_What() {}
 
 func (*Answer_Paths) isAnswer_What() {}
 
+func (*Answer_Binds) isAnswer_What() {}
+
 func (*Answer_Usage) isAnswer_What() {}
 
 type ProbeRequest struct {
@@ -2463,7 +2638,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2475,7 +2650,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2488,7 +2663,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ProbeRequest) GetFrom() string {
@@ -2555,7 +2730,7 @@ type ProbeAnswer struct {
 
 func (x *ProbeAnswer) Reset() {
 	*x = ProbeAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2567,7 +2742,7 @@ func (x *ProbeAnswer) String() string {
 func (*ProbeAnswer) ProtoMessage() {}
 
 func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2580,7 +2755,7 @@ func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeAnswer.ProtoReflect.Descriptor instead.
 func (*ProbeAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ProbeAnswer) GetPorts() []*ProbedPort {
@@ -2627,7 +2802,7 @@ type ProbedAddress struct {
 
 func (x *ProbedAddress) Reset() {
 	*x = ProbedAddress{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2639,7 +2814,7 @@ func (x *ProbedAddress) String() string {
 func (*ProbedAddress) ProtoMessage() {}
 
 func (x *ProbedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2652,7 +2827,7 @@ func (x *ProbedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedAddress.ProtoReflect.Descriptor instead.
 func (*ProbedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ProbedAddress) GetIp() []byte {
@@ -2698,7 +2873,7 @@ type ProbedPort struct {
 
 func (x *ProbedPort) Reset() {
 	*x = ProbedPort{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2710,7 +2885,7 @@ func (x *ProbedPort) String() string {
 func (*ProbedPort) ProtoMessage() {}
 
 func (x *ProbedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2723,7 +2898,7 @@ func (x *ProbedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedPort.ProtoReflect.Descriptor instead.
 func (*ProbedPort) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ProbedPort) GetNumber() uint32 {
@@ -2768,7 +2943,7 @@ type FirewallBlock struct {
 
 func (x *FirewallBlock) Reset() {
 	*x = FirewallBlock{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2780,7 +2955,7 @@ func (x *FirewallBlock) String() string {
 func (*FirewallBlock) ProtoMessage() {}
 
 func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2793,7 +2968,7 @@ func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallBlock.ProtoReflect.Descriptor instead.
 func (*FirewallBlock) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *FirewallBlock) GetCause() string {
@@ -2831,7 +3006,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2843,7 +3018,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2856,7 +3031,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *Welcome) GetEpoch() uint64 {
@@ -2890,7 +3065,7 @@ type StatusesCommitted struct {
 
 func (x *StatusesCommitted) Reset() {
 	*x = StatusesCommitted{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2902,7 +3077,7 @@ func (x *StatusesCommitted) String() string {
 func (*StatusesCommitted) ProtoMessage() {}
 
 func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2915,7 +3090,7 @@ func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusesCommitted.ProtoReflect.Descriptor instead.
 func (*StatusesCommitted) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *StatusesCommitted) GetCount() uint64 {
@@ -2949,7 +3124,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2961,7 +3136,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2974,7 +3149,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *Assignments) GetRevision() uint64 {
@@ -3071,7 +3246,7 @@ type AssignmentDelta struct {
 
 func (x *AssignmentDelta) Reset() {
 	*x = AssignmentDelta{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3083,7 +3258,7 @@ func (x *AssignmentDelta) String() string {
 func (*AssignmentDelta) ProtoMessage() {}
 
 func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3096,7 +3271,7 @@ func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentDelta.ProtoReflect.Descriptor instead.
 func (*AssignmentDelta) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *AssignmentDelta) GetFrom() uint64 {
@@ -3165,7 +3340,7 @@ type TaskIDs struct {
 
 func (x *TaskIDs) Reset() {
 	*x = TaskIDs{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3177,7 +3352,7 @@ func (x *TaskIDs) String() string {
 func (*TaskIDs) ProtoMessage() {}
 
 func (x *TaskIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3190,7 +3365,7 @@ func (x *TaskIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskIDs.ProtoReflect.Descriptor instead.
 func (*TaskIDs) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *TaskIDs) GetIds() []string {
@@ -3204,7 +3379,7 @@ var File_swarmnet_v1_dispatcher_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\n" +
-	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/checkup.proto\x1a\x19swarmnet/v1/command.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/flows.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x17swarmnet/v1/relay.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\xdf\x04\n" +
+	"\x1cswarmnet/v1/dispatcher.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/binds.proto\x1a\x19swarmnet/v1/capture.proto\x1a\x19swarmnet/v1/checkup.proto\x1a\x19swarmnet/v1/command.proto\x1a\x1bswarmnet/v1/diagnosis.proto\x1a\x17swarmnet/v1/flows.proto\x1a\x17swarmnet/v1/local.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x17swarmnet/v1/relay.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\xdf\x04\n" +
 	"\x13VolumeNeedsResponse\x12J\n" +
 	"\bservices\x18\x01 \x03(\v2..swarmnet.v1.VolumeNeedsResponse.ServicesEntryR\bservices\x12\x1a\n" +
 	"\bwarnings\x18\x02 \x03(\tR\bwarnings\x12S\n" +
@@ -3228,7 +3403,18 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\areports\x18\x01 \x03(\v2\x19.swarmnet.v1.VolumeReportR\areports\x12\x1a\n" +
 	"\bcomplete\x18\x02 \x01(\bR\bcomplete\"@\n" +
 	"\rVolumeRecords\x12/\n" +
-	"\x06copies\x18\x01 \x03(\v2\x17.swarmnet.v1.VolumeCopyR\x06copies\"\x82\x01\n" +
+	"\x06copies\x18\x01 \x03(\v2\x17.swarmnet.v1.VolumeCopyR\x06copies\"@\n" +
+	"\vBindReports\x121\n" +
+	"\areports\x18\x01 \x03(\v2\x17.swarmnet.v1.BindReportR\areports\"\xae\x01\n" +
+	"\n" +
+	"WatchBinds\x128\n" +
+	"\x05paths\x18\x01 \x03(\v2\".swarmnet.v1.WatchBinds.PathsEntryR\x05paths\x12\x16\n" +
+	"\x06unused\x18\x02 \x03(\tR\x06unused\x12\x14\n" +
+	"\x05first\x18\x03 \x01(\bR\x05first\x1a8\n" +
+	"\n" +
+	"PathsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\bR\x05value:\x028\x01\"\x82\x01\n" +
 	"\vVolumeSizes\x129\n" +
 	"\x05sizes\x18\x01 \x03(\v2#.swarmnet.v1.VolumeSizes.SizesEntryR\x05sizes\x1a8\n" +
 	"\n" +
@@ -3260,7 +3446,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\asandbox\x18\x01 \x01(\tR\asandbox\x12\x18\n" +
 	"\anetwork\x18\x02 \x01(\tR\anetwork\",\n" +
 	"\x0eDetachResponse\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\x88\x04\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\xba\x04\n" +
 	"\fAgentMessage\x12*\n" +
 	"\x05hello\x18\x01 \x01(\v2\x12.swarmnet.v1.HelloH\x00R\x05hello\x126\n" +
 	"\theartbeat\x18\x02 \x01(\v2\x16.swarmnet.v1.HeartbeatH\x00R\theartbeat\x12@\n" +
@@ -3270,7 +3456,9 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x0edegraded_ports\x18\x06 \x01(\v2\x1a.swarmnet.v1.DegradedPortsH\x00R\rdegradedPorts\x12-\n" +
 	"\x06answer\x18\a \x01(\v2\x13.swarmnet.v1.AnswerH\x00R\x06answer\x12:\n" +
 	"\bfloating\x18\b \x01(\v2\x1c.swarmnet.v1.FloatingReportsH\x00R\bfloating\x126\n" +
-	"\avolumes\x18\t \x01(\v2\x1a.swarmnet.v1.VolumeReportsH\x00R\avolumesB\t\n" +
+	"\avolumes\x18\t \x01(\v2\x1a.swarmnet.v1.VolumeReportsH\x00R\avolumes\x120\n" +
+	"\x05binds\x18\n" +
+	" \x01(\v2\x18.swarmnet.v1.BindReportsH\x00R\x05bindsB\t\n" +
 	"\amessage\"H\n" +
 	"\x0fFloatingReports\x125\n" +
 	"\areports\x18\x01 \x03(\v2\x1b.swarmnet.v1.FloatingReportR\areports\"m\n" +
@@ -3299,16 +3487,18 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05paths\x18\x03 \x03(\v2\x15.swarmnet.v1.PeerPathR\x05paths\x12>\n" +
 	"\rswitch_report\x18\x04 \x01(\v2\x19.swarmnet.v1.SwitchReportR\fswitchReport\"%\n" +
 	"\aApplied\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevision\"\xa8\x03\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\"\xe4\x03\n" +
 	"\x0eManagerMessage\x120\n" +
 	"\awelcome\x18\x01 \x01(\v2\x14.swarmnet.v1.WelcomeH\x00R\awelcome\x126\n" +
 	"\bcomplete\x18\x02 \x01(\v2\x18.swarmnet.v1.AssignmentsH\x00R\bcomplete\x124\n" +
 	"\x05delta\x18\x03 \x01(\v2\x1c.swarmnet.v1.AssignmentDeltaH\x00R\x05delta\x12O\n" +
 	"\x12statuses_committed\x18\x04 \x01(\v2\x1e.swarmnet.v1.StatusesCommittedH\x00R\x11statusesCommitted\x123\n" +
 	"\bquestion\x18\x05 \x01(\v2\x15.swarmnet.v1.QuestionH\x00R\bquestion\x126\n" +
-	"\avolumes\x18\x06 \x01(\v2\x1a.swarmnet.v1.VolumeRecordsH\x00R\avolumes\x12-\n" +
+	"\avolumes\x18\x06 \x01(\v2\x1a.swarmnet.v1.VolumeRecordsH\x00R\avolumes\x12:\n" +
+	"\vwatch_binds\x18\b \x01(\v2\x17.swarmnet.v1.WatchBindsH\x00R\n" +
+	"watchBinds\x12-\n" +
 	"\x12confirmed_revision\x18\a \x01(\x04R\x11confirmedRevisionB\t\n" +
-	"\amessage\"\xea\x06\n" +
+	"\amessage\"\x9b\a\n" +
 	"\bQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x04diff\x18\x02 \x01(\bH\x00R\x04diff\x12/\n" +
@@ -3328,7 +3518,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x06images\x18\x11 \x01(\v2\x1b.swarmnet.v1.ImagesQuestionH\x00R\x06images\x12?\n" +
 	"\n" +
 	"keep_image\x18\x12 \x01(\v2\x1e.swarmnet.v1.KeepImageQuestionH\x00R\tkeepImage\x125\n" +
-	"\x05paths\x18\x10 \x01(\v2\x1d.swarmnet.v1.FindPathsRequestH\x00R\x05paths\x125\n" +
+	"\x05paths\x18\x10 \x01(\v2\x1d.swarmnet.v1.FindPathsRequestH\x00R\x05paths\x12/\n" +
+	"\x05binds\x18\x13 \x01(\v2\x17.swarmnet.v1.WatchBindsH\x00R\x05binds\x125\n" +
 	"\x05usage\x18F \x01(\v2\x1d.swarmnet.v1.ListUsageRequestH\x00R\x05usageB\x06\n" +
 	"\x04what\"W\n" +
 	"\rDriftQuestion\x12\x12\n" +
@@ -3351,7 +3542,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\rR\x04skip\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xf5\x05\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xa7\x06\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x04diff\x18\x02 \x01(\v2\x15.swarmnet.v1.NodeDiffH\x00R\x04diff\x12\x16\n" +
@@ -3369,7 +3560,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\acheckup\x18\r \x01(\v2\x14.swarmnet.v1.CheckupH\x00R\acheckup\x12=\n" +
 	"\fvolume_sizes\x18\x0e \x01(\v2\x18.swarmnet.v1.VolumeSizesH\x00R\vvolumeSizes\x122\n" +
 	"\x06images\x18\x11 \x01(\v2\x18.swarmnet.v1.ImageCopiesH\x00R\x06images\x12.\n" +
-	"\x05paths\x18\x10 \x01(\v2\x16.swarmnet.v1.NodePathsH\x00R\x05paths\x12.\n" +
+	"\x05paths\x18\x10 \x01(\v2\x16.swarmnet.v1.NodePathsH\x00R\x05paths\x120\n" +
+	"\x05binds\x18\x13 \x01(\v2\x18.swarmnet.v1.BindReportsH\x00R\x05binds\x12.\n" +
 	"\x05usage\x18F \x01(\v2\x16.swarmnet.v1.NodeUsageH\x00R\x05usageB\x06\n" +
 	"\x04what\"\xcd\x01\n" +
 	"\fProbeRequest\x12\x12\n" +
@@ -3455,200 +3647,210 @@ func file_swarmnet_v1_dispatcher_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_dispatcher_proto_rawDescData
 }
 
-var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 44)
+var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
 var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*VolumeNeedsResponse)(nil),   // 0: swarmnet.v1.VolumeNeedsResponse
 	(*VolumeReports)(nil),         // 1: swarmnet.v1.VolumeReports
 	(*VolumeRecords)(nil),         // 2: swarmnet.v1.VolumeRecords
-	(*VolumeSizes)(nil),           // 3: swarmnet.v1.VolumeSizes
-	(*ReportUseRequest)(nil),      // 4: swarmnet.v1.ReportUseRequest
-	(*ReportUseResponse)(nil),     // 5: swarmnet.v1.ReportUseResponse
-	(*AttachRequest)(nil),         // 6: swarmnet.v1.AttachRequest
-	(*DrainRequest)(nil),          // 7: swarmnet.v1.DrainRequest
-	(*DrainResponse)(nil),         // 8: swarmnet.v1.DrainResponse
-	(*AttachResponse)(nil),        // 9: swarmnet.v1.AttachResponse
-	(*DetachRequest)(nil),         // 10: swarmnet.v1.DetachRequest
-	(*DetachResponse)(nil),        // 11: swarmnet.v1.DetachResponse
-	(*AgentMessage)(nil),          // 12: swarmnet.v1.AgentMessage
-	(*FloatingReports)(nil),       // 13: swarmnet.v1.FloatingReports
-	(*FloatingAnswer)(nil),        // 14: swarmnet.v1.FloatingAnswer
-	(*Hello)(nil),                 // 15: swarmnet.v1.Hello
-	(*Heartbeat)(nil),             // 16: swarmnet.v1.Heartbeat
-	(*TaskStatuses)(nil),          // 17: swarmnet.v1.TaskStatuses
-	(*TaskStatusUpdate)(nil),      // 18: swarmnet.v1.TaskStatusUpdate
-	(*Resync)(nil),                // 19: swarmnet.v1.Resync
-	(*DegradedPorts)(nil),         // 20: swarmnet.v1.DegradedPorts
-	(*Applied)(nil),               // 21: swarmnet.v1.Applied
-	(*ManagerMessage)(nil),        // 22: swarmnet.v1.ManagerMessage
-	(*Question)(nil),              // 23: swarmnet.v1.Question
-	(*DriftQuestion)(nil),         // 24: swarmnet.v1.DriftQuestion
-	(*AskRequest)(nil),            // 25: swarmnet.v1.AskRequest
-	(*LogsQuestion)(nil),          // 26: swarmnet.v1.LogsQuestion
-	(*LogsAnswer)(nil),            // 27: swarmnet.v1.LogsAnswer
-	(*Answer)(nil),                // 28: swarmnet.v1.Answer
-	(*ProbeRequest)(nil),          // 29: swarmnet.v1.ProbeRequest
-	(*ProbeAnswer)(nil),           // 30: swarmnet.v1.ProbeAnswer
-	(*ProbedAddress)(nil),         // 31: swarmnet.v1.ProbedAddress
-	(*ProbedPort)(nil),            // 32: swarmnet.v1.ProbedPort
-	(*FirewallBlock)(nil),         // 33: swarmnet.v1.FirewallBlock
-	(*Welcome)(nil),               // 34: swarmnet.v1.Welcome
-	(*StatusesCommitted)(nil),     // 35: swarmnet.v1.StatusesCommitted
-	(*Assignments)(nil),           // 36: swarmnet.v1.Assignments
-	(*AssignmentDelta)(nil),       // 37: swarmnet.v1.AssignmentDelta
-	(*TaskIDs)(nil),               // 38: swarmnet.v1.TaskIDs
-	nil,                           // 39: swarmnet.v1.VolumeNeedsResponse.ServicesEntry
-	nil,                           // 40: swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
-	nil,                           // 41: swarmnet.v1.VolumeNeedsResponse.CurrentOnEntry
-	nil,                           // 42: swarmnet.v1.VolumeNeedsResponse.KeptOnEntry
-	nil,                           // 43: swarmnet.v1.VolumeSizes.SizesEntry
-	(*VolumeReport)(nil),          // 44: swarmnet.v1.VolumeReport
-	(*VolumeCopy)(nil),            // 45: swarmnet.v1.VolumeCopy
-	(*AddressUse)(nil),            // 46: swarmnet.v1.AddressUse
-	(*NetworkAttachment)(nil),     // 47: swarmnet.v1.NetworkAttachment
-	(*Network)(nil),               // 48: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 49: swarmnet.v1.Endpoint
-	(*FloatingReport)(nil),        // 50: swarmnet.v1.FloatingReport
-	(*NodeDescription)(nil),       // 51: swarmnet.v1.NodeDescription
-	(*TaskStatus)(nil),            // 52: swarmnet.v1.TaskStatus
-	(*DegradedPort)(nil),          // 53: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 54: swarmnet.v1.PartFailure
-	(*PeerPath)(nil),              // 55: swarmnet.v1.PeerPath
-	(*SwitchReport)(nil),          // 56: swarmnet.v1.SwitchReport
-	(*TraceRequest)(nil),          // 57: swarmnet.v1.TraceRequest
-	(*FloatingSpec)(nil),          // 58: swarmnet.v1.FloatingSpec
-	(*FlowsQuestion)(nil),         // 59: swarmnet.v1.FlowsQuestion
-	(*CaptureQuestion)(nil),       // 60: swarmnet.v1.CaptureQuestion
-	(*CheckupQuestion)(nil),       // 61: swarmnet.v1.CheckupQuestion
-	(*VolumeNames)(nil),           // 62: swarmnet.v1.VolumeNames
-	(*CallBackQuestion)(nil),      // 63: swarmnet.v1.CallBackQuestion
-	(*ImagesQuestion)(nil),        // 64: swarmnet.v1.ImagesQuestion
-	(*KeepImageQuestion)(nil),     // 65: swarmnet.v1.KeepImageQuestion
-	(*FindPathsRequest)(nil),      // 66: swarmnet.v1.FindPathsRequest
-	(*ListUsageRequest)(nil),      // 67: swarmnet.v1.ListUsageRequest
-	(*timestamppb.Timestamp)(nil), // 68: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 69: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 70: swarmnet.v1.NodeDiff
-	(*TraceResult)(nil),           // 71: swarmnet.v1.TraceResult
-	(*NodeDrift)(nil),             // 72: swarmnet.v1.NodeDrift
-	(*FlowsAnswer)(nil),           // 73: swarmnet.v1.FlowsAnswer
-	(*CaptureAnswer)(nil),         // 74: swarmnet.v1.CaptureAnswer
-	(*Checkup)(nil),               // 75: swarmnet.v1.Checkup
-	(*ImageCopies)(nil),           // 76: swarmnet.v1.ImageCopies
-	(*NodePaths)(nil),             // 77: swarmnet.v1.NodePaths
-	(*NodeUsage)(nil),             // 78: swarmnet.v1.NodeUsage
-	(*durationpb.Duration)(nil),   // 79: google.protobuf.Duration
-	(*ClusterView)(nil),           // 80: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 81: swarmnet.v1.Node
-	(*Service)(nil),               // 82: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 83: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 84: swarmnet.v1.Task
-	(*Secret)(nil),                // 85: swarmnet.v1.Secret
+	(*BindReports)(nil),           // 3: swarmnet.v1.BindReports
+	(*WatchBinds)(nil),            // 4: swarmnet.v1.WatchBinds
+	(*VolumeSizes)(nil),           // 5: swarmnet.v1.VolumeSizes
+	(*ReportUseRequest)(nil),      // 6: swarmnet.v1.ReportUseRequest
+	(*ReportUseResponse)(nil),     // 7: swarmnet.v1.ReportUseResponse
+	(*AttachRequest)(nil),         // 8: swarmnet.v1.AttachRequest
+	(*DrainRequest)(nil),          // 9: swarmnet.v1.DrainRequest
+	(*DrainResponse)(nil),         // 10: swarmnet.v1.DrainResponse
+	(*AttachResponse)(nil),        // 11: swarmnet.v1.AttachResponse
+	(*DetachRequest)(nil),         // 12: swarmnet.v1.DetachRequest
+	(*DetachResponse)(nil),        // 13: swarmnet.v1.DetachResponse
+	(*AgentMessage)(nil),          // 14: swarmnet.v1.AgentMessage
+	(*FloatingReports)(nil),       // 15: swarmnet.v1.FloatingReports
+	(*FloatingAnswer)(nil),        // 16: swarmnet.v1.FloatingAnswer
+	(*Hello)(nil),                 // 17: swarmnet.v1.Hello
+	(*Heartbeat)(nil),             // 18: swarmnet.v1.Heartbeat
+	(*TaskStatuses)(nil),          // 19: swarmnet.v1.TaskStatuses
+	(*TaskStatusUpdate)(nil),      // 20: swarmnet.v1.TaskStatusUpdate
+	(*Resync)(nil),                // 21: swarmnet.v1.Resync
+	(*DegradedPorts)(nil),         // 22: swarmnet.v1.DegradedPorts
+	(*Applied)(nil),               // 23: swarmnet.v1.Applied
+	(*ManagerMessage)(nil),        // 24: swarmnet.v1.ManagerMessage
+	(*Question)(nil),              // 25: swarmnet.v1.Question
+	(*DriftQuestion)(nil),         // 26: swarmnet.v1.DriftQuestion
+	(*AskRequest)(nil),            // 27: swarmnet.v1.AskRequest
+	(*LogsQuestion)(nil),          // 28: swarmnet.v1.LogsQuestion
+	(*LogsAnswer)(nil),            // 29: swarmnet.v1.LogsAnswer
+	(*Answer)(nil),                // 30: swarmnet.v1.Answer
+	(*ProbeRequest)(nil),          // 31: swarmnet.v1.ProbeRequest
+	(*ProbeAnswer)(nil),           // 32: swarmnet.v1.ProbeAnswer
+	(*ProbedAddress)(nil),         // 33: swarmnet.v1.ProbedAddress
+	(*ProbedPort)(nil),            // 34: swarmnet.v1.ProbedPort
+	(*FirewallBlock)(nil),         // 35: swarmnet.v1.FirewallBlock
+	(*Welcome)(nil),               // 36: swarmnet.v1.Welcome
+	(*StatusesCommitted)(nil),     // 37: swarmnet.v1.StatusesCommitted
+	(*Assignments)(nil),           // 38: swarmnet.v1.Assignments
+	(*AssignmentDelta)(nil),       // 39: swarmnet.v1.AssignmentDelta
+	(*TaskIDs)(nil),               // 40: swarmnet.v1.TaskIDs
+	nil,                           // 41: swarmnet.v1.VolumeNeedsResponse.ServicesEntry
+	nil,                           // 42: swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
+	nil,                           // 43: swarmnet.v1.VolumeNeedsResponse.CurrentOnEntry
+	nil,                           // 44: swarmnet.v1.VolumeNeedsResponse.KeptOnEntry
+	nil,                           // 45: swarmnet.v1.WatchBinds.PathsEntry
+	nil,                           // 46: swarmnet.v1.VolumeSizes.SizesEntry
+	(*VolumeReport)(nil),          // 47: swarmnet.v1.VolumeReport
+	(*VolumeCopy)(nil),            // 48: swarmnet.v1.VolumeCopy
+	(*BindReport)(nil),            // 49: swarmnet.v1.BindReport
+	(*AddressUse)(nil),            // 50: swarmnet.v1.AddressUse
+	(*NetworkAttachment)(nil),     // 51: swarmnet.v1.NetworkAttachment
+	(*Network)(nil),               // 52: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 53: swarmnet.v1.Endpoint
+	(*FloatingReport)(nil),        // 54: swarmnet.v1.FloatingReport
+	(*NodeDescription)(nil),       // 55: swarmnet.v1.NodeDescription
+	(*TaskStatus)(nil),            // 56: swarmnet.v1.TaskStatus
+	(*DegradedPort)(nil),          // 57: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 58: swarmnet.v1.PartFailure
+	(*PeerPath)(nil),              // 59: swarmnet.v1.PeerPath
+	(*SwitchReport)(nil),          // 60: swarmnet.v1.SwitchReport
+	(*TraceRequest)(nil),          // 61: swarmnet.v1.TraceRequest
+	(*FloatingSpec)(nil),          // 62: swarmnet.v1.FloatingSpec
+	(*FlowsQuestion)(nil),         // 63: swarmnet.v1.FlowsQuestion
+	(*CaptureQuestion)(nil),       // 64: swarmnet.v1.CaptureQuestion
+	(*CheckupQuestion)(nil),       // 65: swarmnet.v1.CheckupQuestion
+	(*VolumeNames)(nil),           // 66: swarmnet.v1.VolumeNames
+	(*CallBackQuestion)(nil),      // 67: swarmnet.v1.CallBackQuestion
+	(*ImagesQuestion)(nil),        // 68: swarmnet.v1.ImagesQuestion
+	(*KeepImageQuestion)(nil),     // 69: swarmnet.v1.KeepImageQuestion
+	(*FindPathsRequest)(nil),      // 70: swarmnet.v1.FindPathsRequest
+	(*ListUsageRequest)(nil),      // 71: swarmnet.v1.ListUsageRequest
+	(*timestamppb.Timestamp)(nil), // 72: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 73: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 74: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 75: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 76: swarmnet.v1.NodeDrift
+	(*FlowsAnswer)(nil),           // 77: swarmnet.v1.FlowsAnswer
+	(*CaptureAnswer)(nil),         // 78: swarmnet.v1.CaptureAnswer
+	(*Checkup)(nil),               // 79: swarmnet.v1.Checkup
+	(*ImageCopies)(nil),           // 80: swarmnet.v1.ImageCopies
+	(*NodePaths)(nil),             // 81: swarmnet.v1.NodePaths
+	(*NodeUsage)(nil),             // 82: swarmnet.v1.NodeUsage
+	(*durationpb.Duration)(nil),   // 83: google.protobuf.Duration
+	(*ClusterView)(nil),           // 84: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 85: swarmnet.v1.Node
+	(*Service)(nil),               // 86: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 87: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 88: swarmnet.v1.Task
+	(*Secret)(nil),                // 89: swarmnet.v1.Secret
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
-	39, // 0: swarmnet.v1.VolumeNeedsResponse.services:type_name -> swarmnet.v1.VolumeNeedsResponse.ServicesEntry
-	40, // 1: swarmnet.v1.VolumeNeedsResponse.generations:type_name -> swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
-	41, // 2: swarmnet.v1.VolumeNeedsResponse.current_on:type_name -> swarmnet.v1.VolumeNeedsResponse.CurrentOnEntry
-	42, // 3: swarmnet.v1.VolumeNeedsResponse.kept_on:type_name -> swarmnet.v1.VolumeNeedsResponse.KeptOnEntry
-	44, // 4: swarmnet.v1.VolumeReports.reports:type_name -> swarmnet.v1.VolumeReport
-	45, // 5: swarmnet.v1.VolumeRecords.copies:type_name -> swarmnet.v1.VolumeCopy
-	43, // 6: swarmnet.v1.VolumeSizes.sizes:type_name -> swarmnet.v1.VolumeSizes.SizesEntry
-	46, // 7: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
-	47, // 8: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	48, // 9: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
-	49, // 10: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
-	15, // 11: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
-	16, // 12: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
-	17, // 13: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
-	19, // 14: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
-	21, // 15: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
-	20, // 16: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
-	28, // 17: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
-	13, // 18: swarmnet.v1.AgentMessage.floating:type_name -> swarmnet.v1.FloatingReports
-	1,  // 19: swarmnet.v1.AgentMessage.volumes:type_name -> swarmnet.v1.VolumeReports
-	50, // 20: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
-	51, // 21: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
-	18, // 22: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
-	52, // 23: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
-	53, // 24: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	54, // 25: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
-	55, // 26: swarmnet.v1.DegradedPorts.paths:type_name -> swarmnet.v1.PeerPath
-	56, // 27: swarmnet.v1.DegradedPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
-	34, // 28: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
-	36, // 29: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
-	37, // 30: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
-	35, // 31: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
-	23, // 32: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
-	2,  // 33: swarmnet.v1.ManagerMessage.volumes:type_name -> swarmnet.v1.VolumeRecords
-	26, // 34: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
-	29, // 35: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
-	57, // 36: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
-	24, // 37: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
-	58, // 38: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
-	59, // 39: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
-	60, // 40: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
-	61, // 41: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
-	62, // 42: swarmnet.v1.Question.volume_sizes:type_name -> swarmnet.v1.VolumeNames
-	63, // 43: swarmnet.v1.Question.call_back:type_name -> swarmnet.v1.CallBackQuestion
-	64, // 44: swarmnet.v1.Question.images:type_name -> swarmnet.v1.ImagesQuestion
-	65, // 45: swarmnet.v1.Question.keep_image:type_name -> swarmnet.v1.KeepImageQuestion
-	66, // 46: swarmnet.v1.Question.paths:type_name -> swarmnet.v1.FindPathsRequest
-	67, // 47: swarmnet.v1.Question.usage:type_name -> swarmnet.v1.ListUsageRequest
-	68, // 48: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
-	23, // 49: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	68, // 50: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	68, // 51: swarmnet.v1.LogsQuestion.until:type_name -> google.protobuf.Timestamp
-	69, // 52: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	68, // 53: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	70, // 54: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	27, // 55: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	30, // 56: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	71, // 57: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	72, // 58: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
-	14, // 59: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
-	73, // 60: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
-	74, // 61: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
-	75, // 62: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
-	3,  // 63: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
-	76, // 64: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
-	77, // 65: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
-	78, // 66: swarmnet.v1.Answer.usage:type_name -> swarmnet.v1.NodeUsage
-	32, // 67: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	32, // 68: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	33, // 69: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	31, // 70: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
-	79, // 71: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	79, // 72: swarmnet.v1.Welcome.manager_heartbeat_period:type_name -> google.protobuf.Duration
-	80, // 73: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	81, // 74: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	48, // 75: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	82, // 76: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	83, // 77: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	84, // 78: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	85, // 79: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	36, // 80: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	12, // 81: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	6,  // 82: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	7,  // 83: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	10, // 84: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	4,  // 85: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	62, // 86: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
-	38, // 87: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
-	29, // 88: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	25, // 89: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	22, // 90: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	9,  // 91: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	8,  // 92: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	11, // 93: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	5,  // 94: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	0,  // 95: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
-	38, // 96: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
-	30, // 97: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	28, // 98: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	90, // [90:99] is the sub-list for method output_type
-	81, // [81:90] is the sub-list for method input_type
-	81, // [81:81] is the sub-list for extension type_name
-	81, // [81:81] is the sub-list for extension extendee
-	0,  // [0:81] is the sub-list for field type_name
+	41, // 0: swarmnet.v1.VolumeNeedsResponse.services:type_name -> swarmnet.v1.VolumeNeedsResponse.ServicesEntry
+	42, // 1: swarmnet.v1.VolumeNeedsResponse.generations:type_name -> swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
+	43, // 2: swarmnet.v1.VolumeNeedsResponse.current_on:type_name -> swarmnet.v1.VolumeNeedsResponse.CurrentOnEntry
+	44, // 3: swarmnet.v1.VolumeNeedsResponse.kept_on:type_name -> swarmnet.v1.VolumeNeedsResponse.KeptOnEntry
+	47, // 4: swarmnet.v1.VolumeReports.reports:type_name -> swarmnet.v1.VolumeReport
+	48, // 5: swarmnet.v1.VolumeRecords.copies:type_name -> swarmnet.v1.VolumeCopy
+	49, // 6: swarmnet.v1.BindReports.reports:type_name -> swarmnet.v1.BindReport
+	45, // 7: swarmnet.v1.WatchBinds.paths:type_name -> swarmnet.v1.WatchBinds.PathsEntry
+	46, // 8: swarmnet.v1.VolumeSizes.sizes:type_name -> swarmnet.v1.VolumeSizes.SizesEntry
+	50, // 9: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
+	51, // 10: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	52, // 11: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
+	53, // 12: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	17, // 13: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
+	18, // 14: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
+	19, // 15: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
+	21, // 16: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
+	23, // 17: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
+	22, // 18: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
+	30, // 19: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
+	15, // 20: swarmnet.v1.AgentMessage.floating:type_name -> swarmnet.v1.FloatingReports
+	1,  // 21: swarmnet.v1.AgentMessage.volumes:type_name -> swarmnet.v1.VolumeReports
+	3,  // 22: swarmnet.v1.AgentMessage.binds:type_name -> swarmnet.v1.BindReports
+	54, // 23: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
+	55, // 24: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
+	20, // 25: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
+	56, // 26: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
+	57, // 27: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	58, // 28: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
+	59, // 29: swarmnet.v1.DegradedPorts.paths:type_name -> swarmnet.v1.PeerPath
+	60, // 30: swarmnet.v1.DegradedPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
+	36, // 31: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
+	38, // 32: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
+	39, // 33: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
+	37, // 34: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
+	25, // 35: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
+	2,  // 36: swarmnet.v1.ManagerMessage.volumes:type_name -> swarmnet.v1.VolumeRecords
+	4,  // 37: swarmnet.v1.ManagerMessage.watch_binds:type_name -> swarmnet.v1.WatchBinds
+	28, // 38: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
+	31, // 39: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
+	61, // 40: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
+	26, // 41: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
+	62, // 42: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
+	63, // 43: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
+	64, // 44: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
+	65, // 45: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
+	66, // 46: swarmnet.v1.Question.volume_sizes:type_name -> swarmnet.v1.VolumeNames
+	67, // 47: swarmnet.v1.Question.call_back:type_name -> swarmnet.v1.CallBackQuestion
+	68, // 48: swarmnet.v1.Question.images:type_name -> swarmnet.v1.ImagesQuestion
+	69, // 49: swarmnet.v1.Question.keep_image:type_name -> swarmnet.v1.KeepImageQuestion
+	70, // 50: swarmnet.v1.Question.paths:type_name -> swarmnet.v1.FindPathsRequest
+	4,  // 51: swarmnet.v1.Question.binds:type_name -> swarmnet.v1.WatchBinds
+	71, // 52: swarmnet.v1.Question.usage:type_name -> swarmnet.v1.ListUsageRequest
+	72, // 53: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	25, // 54: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	72, // 55: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	72, // 56: swarmnet.v1.LogsQuestion.until:type_name -> google.protobuf.Timestamp
+	73, // 57: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	72, // 58: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	74, // 59: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	29, // 60: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	32, // 61: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	75, // 62: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	76, // 63: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	16, // 64: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
+	77, // 65: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
+	78, // 66: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
+	79, // 67: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
+	5,  // 68: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
+	80, // 69: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
+	81, // 70: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
+	3,  // 71: swarmnet.v1.Answer.binds:type_name -> swarmnet.v1.BindReports
+	82, // 72: swarmnet.v1.Answer.usage:type_name -> swarmnet.v1.NodeUsage
+	34, // 73: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	34, // 74: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	35, // 75: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	33, // 76: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
+	83, // 77: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	83, // 78: swarmnet.v1.Welcome.manager_heartbeat_period:type_name -> google.protobuf.Duration
+	84, // 79: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	85, // 80: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	52, // 81: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	86, // 82: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	87, // 83: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	88, // 84: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	89, // 85: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	38, // 86: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	14, // 87: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	8,  // 88: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	9,  // 89: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	12, // 90: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	6,  // 91: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	66, // 92: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
+	40, // 93: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
+	31, // 94: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	27, // 95: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	24, // 96: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	11, // 97: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	10, // 98: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	13, // 99: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	7,  // 100: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	0,  // 101: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
+	40, // 102: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
+	32, // 103: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	30, // 104: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	96, // [96:105] is the sub-list for method output_type
+	87, // [87:96] is the sub-list for method input_type
+	87, // [87:87] is the sub-list for extension type_name
+	87, // [87:87] is the sub-list for extension extendee
+	0,  // [0:87] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -3657,6 +3859,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		return
 	}
 	file_swarmnet_v1_auth_proto_init()
+	file_swarmnet_v1_binds_proto_init()
 	file_swarmnet_v1_capture_proto_init()
 	file_swarmnet_v1_checkup_proto_init()
 	file_swarmnet_v1_command_proto_init()
@@ -3667,7 +3870,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 	file_swarmnet_v1_relay_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_volumes_proto_init()
-	file_swarmnet_v1_dispatcher_proto_msgTypes[12].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[14].OneofWrappers = []any{
 		(*AgentMessage_Hello)(nil),
 		(*AgentMessage_Heartbeat)(nil),
 		(*AgentMessage_TaskStatuses)(nil),
@@ -3677,16 +3880,18 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*AgentMessage_Answer)(nil),
 		(*AgentMessage_Floating)(nil),
 		(*AgentMessage_Volumes)(nil),
+		(*AgentMessage_Binds)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[22].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[24].OneofWrappers = []any{
 		(*ManagerMessage_Welcome)(nil),
 		(*ManagerMessage_Complete)(nil),
 		(*ManagerMessage_Delta)(nil),
 		(*ManagerMessage_StatusesCommitted)(nil),
 		(*ManagerMessage_Question)(nil),
 		(*ManagerMessage_Volumes)(nil),
+		(*ManagerMessage_WatchBinds)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[23].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[25].OneofWrappers = []any{
 		(*Question_Diff)(nil),
 		(*Question_Logs)(nil),
 		(*Question_Probe)(nil),
@@ -3702,9 +3907,10 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Question_Images)(nil),
 		(*Question_KeepImage)(nil),
 		(*Question_Paths)(nil),
+		(*Question_Binds)(nil),
 		(*Question_Usage)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[28].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[30].OneofWrappers = []any{
 		(*Answer_Diff)(nil),
 		(*Answer_Error)(nil),
 		(*Answer_Logs)(nil),
@@ -3719,6 +3925,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Answer_VolumeSizes)(nil),
 		(*Answer_Images)(nil),
 		(*Answer_Paths)(nil),
+		(*Answer_Binds)(nil),
 		(*Answer_Usage)(nil),
 	}
 	type x struct{}
@@ -3727,7 +3934,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_dispatcher_proto_rawDesc), len(file_swarmnet_v1_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   44,
+			NumMessages:   47,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

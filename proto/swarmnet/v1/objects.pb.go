@@ -6746,8 +6746,12 @@ type Task struct {
 	StopReason string `protobuf:"bytes,23,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`
 	// Id of the task whose network namespace the task of a sidecar shares.
 	Owner string `protobuf:"bytes,24,opt,name=owner,proto3" json:"owner,omitempty"`
-	// The task waits for a lost or drained node, because it writes to one of Slot.local_binds.
-	Tied          bool `protobuf:"varint,25,opt,name=tied,proto3" json:"tied,omitempty"`
+	// The task waits for a lost or drained node, because a bind mount has data that no other node has.
+	Tied bool `protobuf:"varint,25,opt,name=tied,proto3" json:"tied,omitempty"`
+	// The task does not wait for its node although it has volumes, because its successor needs none of their files.
+	Untied bool `protobuf:"varint,26,opt,name=untied,proto3" json:"untied,omitempty"`
+	// Sources of bind mounts that its node creates, because the task has left no data in them behind.
+	NewFolders    []*Folder `protobuf:"bytes,27,rep,name=new_folders,json=newFolders,proto3" json:"new_folders,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -6957,6 +6961,139 @@ func (x *Task) GetTied() bool {
 	return false
 }
 
+func (x *Task) GetUntied() bool {
+	if x != nil {
+		return x.Untied
+	}
+	return false
+}
+
+func (x *Task) GetNewFolders() []*Folder {
+	if x != nil {
+		return x.NewFolders
+	}
+	return nil
+}
+
+// Folder is a directory that a node must create.
+type Folder struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Absolute path.
+	Path string `protobuf:"bytes,1,opt,name=path,proto3" json:"path,omitempty"`
+	// Owner and mode. Absent: root and 0755.
+	Owner         *FolderOwner `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Folder) Reset() {
+	*x = Folder{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Folder) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Folder) ProtoMessage() {}
+
+func (x *Folder) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Folder.ProtoReflect.Descriptor instead.
+func (*Folder) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+}
+
+func (x *Folder) GetPath() string {
+	if x != nil {
+		return x.Path
+	}
+	return ""
+}
+
+func (x *Folder) GetOwner() *FolderOwner {
+	if x != nil {
+		return x.Owner
+	}
+	return nil
+}
+
+// FolderOwner has the owner and the mode of a directory.
+type FolderOwner struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// User id.
+	Uid uint32 `protobuf:"varint,1,opt,name=uid,proto3" json:"uid,omitempty"`
+	// Group id.
+	Gid uint32 `protobuf:"varint,2,opt,name=gid,proto3" json:"gid,omitempty"`
+	// Mode, as in stat(2).
+	Mode          uint32 `protobuf:"varint,3,opt,name=mode,proto3" json:"mode,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FolderOwner) Reset() {
+	*x = FolderOwner{}
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FolderOwner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FolderOwner) ProtoMessage() {}
+
+func (x *FolderOwner) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FolderOwner.ProtoReflect.Descriptor instead.
+func (*FolderOwner) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
+}
+
+func (x *FolderOwner) GetUid() uint32 {
+	if x != nil {
+		return x.Uid
+	}
+	return 0
+}
+
+func (x *FolderOwner) GetGid() uint32 {
+	if x != nil {
+		return x.Gid
+	}
+	return 0
+}
+
+func (x *FolderOwner) GetMode() uint32 {
+	if x != nil {
+		return x.Mode
+	}
+	return 0
+}
+
 // Attempts counts tasks that have ended by themselves.
 type Attempts struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -6970,7 +7107,7 @@ type Attempts struct {
 
 func (x *Attempts) Reset() {
 	*x = Attempts{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6982,7 +7119,7 @@ func (x *Attempts) String() string {
 func (*Attempts) ProtoMessage() {}
 
 func (x *Attempts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6995,7 +7132,7 @@ func (x *Attempts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Attempts.ProtoReflect.Descriptor instead.
 func (*Attempts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *Attempts) GetCount() uint64 {
@@ -7045,7 +7182,7 @@ type Slot struct {
 
 func (x *Slot) Reset() {
 	*x = Slot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7057,7 +7194,7 @@ func (x *Slot) String() string {
 func (*Slot) ProtoMessage() {}
 
 func (x *Slot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7070,7 +7207,7 @@ func (x *Slot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Slot.ProtoReflect.Descriptor instead.
 func (*Slot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *Slot) GetId() string {
@@ -7170,7 +7307,7 @@ type SlotAddr struct {
 
 func (x *SlotAddr) Reset() {
 	*x = SlotAddr{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7182,7 +7319,7 @@ func (x *SlotAddr) String() string {
 func (*SlotAddr) ProtoMessage() {}
 
 func (x *SlotAddr) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7195,7 +7332,7 @@ func (x *SlotAddr) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SlotAddr.ProtoReflect.Descriptor instead.
 func (*SlotAddr) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *SlotAddr) GetNetwork() string {
@@ -7225,7 +7362,7 @@ type AddrPool struct {
 
 func (x *AddrPool) Reset() {
 	*x = AddrPool{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7237,7 +7374,7 @@ func (x *AddrPool) String() string {
 func (*AddrPool) ProtoMessage() {}
 
 func (x *AddrPool) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7250,7 +7387,7 @@ func (x *AddrPool) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddrPool.ProtoReflect.Descriptor instead.
 func (*AddrPool) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AddrPool) GetBase() *Prefix {
@@ -7298,7 +7435,7 @@ type ClusterSpec struct {
 
 func (x *ClusterSpec) Reset() {
 	*x = ClusterSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7310,7 +7447,7 @@ func (x *ClusterSpec) String() string {
 func (*ClusterSpec) ProtoMessage() {}
 
 func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7323,7 +7460,7 @@ func (x *ClusterSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterSpec.ProtoReflect.Descriptor instead.
 func (*ClusterSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ClusterSpec) GetAddrPools() []*AddrPool {
@@ -7411,7 +7548,7 @@ type JoinToken struct {
 
 func (x *JoinToken) Reset() {
 	*x = JoinToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7423,7 +7560,7 @@ func (x *JoinToken) String() string {
 func (*JoinToken) ProtoMessage() {}
 
 func (x *JoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7436,7 +7573,7 @@ func (x *JoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinToken.ProtoReflect.Descriptor instead.
 func (*JoinToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{58}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *JoinToken) GetRole() Role {
@@ -7485,7 +7622,7 @@ type LimitedToken struct {
 
 func (x *LimitedToken) Reset() {
 	*x = LimitedToken{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7497,7 +7634,7 @@ func (x *LimitedToken) String() string {
 func (*LimitedToken) ProtoMessage() {}
 
 func (x *LimitedToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7510,7 +7647,7 @@ func (x *LimitedToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LimitedToken.ProtoReflect.Descriptor instead.
 func (*LimitedToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{59}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *LimitedToken) GetId() string {
@@ -7582,7 +7719,7 @@ type GossipKey struct {
 
 func (x *GossipKey) Reset() {
 	*x = GossipKey{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7594,7 +7731,7 @@ func (x *GossipKey) String() string {
 func (*GossipKey) ProtoMessage() {}
 
 func (x *GossipKey) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7607,7 +7744,7 @@ func (x *GossipKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GossipKey.ProtoReflect.Descriptor instead.
 func (*GossipKey) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{60}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *GossipKey) GetId() uint32 {
@@ -7644,7 +7781,7 @@ type CertificateAuthority struct {
 
 func (x *CertificateAuthority) Reset() {
 	*x = CertificateAuthority{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7656,7 +7793,7 @@ func (x *CertificateAuthority) String() string {
 func (*CertificateAuthority) ProtoMessage() {}
 
 func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7669,7 +7806,7 @@ func (x *CertificateAuthority) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CertificateAuthority.ProtoReflect.Descriptor instead.
 func (*CertificateAuthority) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{61}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *CertificateAuthority) GetRootCert() []byte {
@@ -7720,7 +7857,7 @@ type FormerRoot struct {
 
 func (x *FormerRoot) Reset() {
 	*x = FormerRoot{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7732,7 +7869,7 @@ func (x *FormerRoot) String() string {
 func (*FormerRoot) ProtoMessage() {}
 
 func (x *FormerRoot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7745,7 +7882,7 @@ func (x *FormerRoot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerRoot.ProtoReflect.Descriptor instead.
 func (*FormerRoot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{62}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *FormerRoot) GetCert() []byte {
@@ -7808,7 +7945,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7820,7 +7957,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -7833,7 +7970,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{63}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *Cluster) GetId() string {
@@ -7981,7 +8118,7 @@ type RecoveryState struct {
 
 func (x *RecoveryState) Reset() {
 	*x = RecoveryState{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -7993,7 +8130,7 @@ func (x *RecoveryState) String() string {
 func (*RecoveryState) ProtoMessage() {}
 
 func (x *RecoveryState) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8006,7 +8143,7 @@ func (x *RecoveryState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecoveryState.ProtoReflect.Descriptor instead.
 func (*RecoveryState) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{64}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *RecoveryState) GetRevision() uint64 {
@@ -8057,7 +8194,7 @@ type FormerManager struct {
 
 func (x *FormerManager) Reset() {
 	*x = FormerManager{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8069,7 +8206,7 @@ func (x *FormerManager) String() string {
 func (*FormerManager) ProtoMessage() {}
 
 func (x *FormerManager) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8082,7 +8219,7 @@ func (x *FormerManager) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerManager.ProtoReflect.Descriptor instead.
 func (*FormerManager) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{65}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *FormerManager) GetNode() string {
@@ -8114,7 +8251,7 @@ type Origin struct {
 
 func (x *Origin) Reset() {
 	*x = Origin{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8126,7 +8263,7 @@ func (x *Origin) String() string {
 func (*Origin) ProtoMessage() {}
 
 func (x *Origin) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[66]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8139,7 +8276,7 @@ func (x *Origin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Origin.ProtoReflect.Descriptor instead.
 func (*Origin) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{66}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Origin) GetFrom() string {
@@ -8202,7 +8339,7 @@ type ClusterView struct {
 
 func (x *ClusterView) Reset() {
 	*x = ClusterView{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8214,7 +8351,7 @@ func (x *ClusterView) String() string {
 func (*ClusterView) ProtoMessage() {}
 
 func (x *ClusterView) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[67]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8227,7 +8364,7 @@ func (x *ClusterView) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterView.ProtoReflect.Descriptor instead.
 func (*ClusterView) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{67}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *ClusterView) GetId() string {
@@ -8356,7 +8493,7 @@ type FloatingSpec struct {
 
 func (x *FloatingSpec) Reset() {
 	*x = FloatingSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8368,7 +8505,7 @@ func (x *FloatingSpec) String() string {
 func (*FloatingSpec) ProtoMessage() {}
 
 func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[68]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8381,7 +8518,7 @@ func (x *FloatingSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingSpec.ProtoReflect.Descriptor instead.
 func (*FloatingSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{68}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *FloatingSpec) GetName() string {
@@ -8447,7 +8584,7 @@ type FloatingAddress struct {
 
 func (x *FloatingAddress) Reset() {
 	*x = FloatingAddress{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8459,7 +8596,7 @@ func (x *FloatingAddress) String() string {
 func (*FloatingAddress) ProtoMessage() {}
 
 func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[69]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8472,7 +8609,7 @@ func (x *FloatingAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingAddress.ProtoReflect.Descriptor instead.
 func (*FloatingAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{69}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *FloatingAddress) GetId() string {
@@ -8532,7 +8669,7 @@ type FloatingGrant struct {
 
 func (x *FloatingGrant) Reset() {
 	*x = FloatingGrant{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8544,7 +8681,7 @@ func (x *FloatingGrant) String() string {
 func (*FloatingGrant) ProtoMessage() {}
 
 func (x *FloatingGrant) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[70]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8557,7 +8694,7 @@ func (x *FloatingGrant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingGrant.ProtoReflect.Descriptor instead.
 func (*FloatingGrant) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{70}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *FloatingGrant) GetNumber() uint64 {
@@ -8596,7 +8733,7 @@ type FloatingClaim struct {
 
 func (x *FloatingClaim) Reset() {
 	*x = FloatingClaim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8608,7 +8745,7 @@ func (x *FloatingClaim) String() string {
 func (*FloatingClaim) ProtoMessage() {}
 
 func (x *FloatingClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[71]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8621,7 +8758,7 @@ func (x *FloatingClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingClaim.ProtoReflect.Descriptor instead.
 func (*FloatingClaim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{71}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *FloatingClaim) GetGrant() uint64 {
@@ -8662,7 +8799,7 @@ type FloatingMove struct {
 
 func (x *FloatingMove) Reset() {
 	*x = FloatingMove{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8674,7 +8811,7 @@ func (x *FloatingMove) String() string {
 func (*FloatingMove) ProtoMessage() {}
 
 func (x *FloatingMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[72]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8687,7 +8824,7 @@ func (x *FloatingMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingMove.ProtoReflect.Descriptor instead.
 func (*FloatingMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{72}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
 }
 
 func (x *FloatingMove) GetNumber() uint64 {
@@ -8741,7 +8878,7 @@ type FloatingReport struct {
 
 func (x *FloatingReport) Reset() {
 	*x = FloatingReport{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8753,7 +8890,7 @@ func (x *FloatingReport) String() string {
 func (*FloatingReport) ProtoMessage() {}
 
 func (x *FloatingReport) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[73]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8766,7 +8903,7 @@ func (x *FloatingReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FloatingReport.ProtoReflect.Descriptor instead.
 func (*FloatingReport) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{73}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
 }
 
 func (x *FloatingReport) GetAddress() string {
@@ -8851,7 +8988,7 @@ type SandboxSpec struct {
 
 func (x *SandboxSpec) Reset() {
 	*x = SandboxSpec{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -8863,7 +9000,7 @@ func (x *SandboxSpec) String() string {
 func (*SandboxSpec) ProtoMessage() {}
 
 func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[74]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -8876,7 +9013,7 @@ func (x *SandboxSpec) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SandboxSpec.ProtoReflect.Descriptor instead.
 func (*SandboxSpec) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{74}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
 }
 
 func (x *SandboxSpec) GetName() string {
@@ -9009,7 +9146,7 @@ type Sandbox struct {
 
 func (x *Sandbox) Reset() {
 	*x = Sandbox{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9021,7 +9158,7 @@ func (x *Sandbox) String() string {
 func (*Sandbox) ProtoMessage() {}
 
 func (x *Sandbox) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[75]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9034,7 +9171,7 @@ func (x *Sandbox) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Sandbox.ProtoReflect.Descriptor instead.
 func (*Sandbox) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{75}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{77}
 }
 
 func (x *Sandbox) GetId() string {
@@ -9182,7 +9319,7 @@ type HealthResult struct {
 
 func (x *HealthResult) Reset() {
 	*x = HealthResult{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9194,7 +9331,7 @@ func (x *HealthResult) String() string {
 func (*HealthResult) ProtoMessage() {}
 
 func (x *HealthResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[76]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9207,7 +9344,7 @@ func (x *HealthResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthResult.ProtoReflect.Descriptor instead.
 func (*HealthResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{76}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{78}
 }
 
 func (x *HealthResult) GetStarted() *timestamppb.Timestamp {
@@ -9260,7 +9397,7 @@ type Adoption struct {
 
 func (x *Adoption) Reset() {
 	*x = Adoption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9272,7 +9409,7 @@ func (x *Adoption) String() string {
 func (*Adoption) ProtoMessage() {}
 
 func (x *Adoption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[77]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9285,7 +9422,7 @@ func (x *Adoption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Adoption.ProtoReflect.Descriptor instead.
 func (*Adoption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{77}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{79}
 }
 
 func (x *Adoption) GetNetns() string {
@@ -9330,7 +9467,7 @@ type Claim struct {
 
 func (x *Claim) Reset() {
 	*x = Claim{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9342,7 +9479,7 @@ func (x *Claim) String() string {
 func (*Claim) ProtoMessage() {}
 
 func (x *Claim) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[78]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9355,7 +9492,7 @@ func (x *Claim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Claim.ProtoReflect.Descriptor instead.
 func (*Claim) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{78}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{80}
 }
 
 func (x *Claim) GetOwner() string {
@@ -9418,7 +9555,7 @@ type NodeDiff struct {
 
 func (x *NodeDiff) Reset() {
 	*x = NodeDiff{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[81]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9430,7 +9567,7 @@ func (x *NodeDiff) String() string {
 func (*NodeDiff) ProtoMessage() {}
 
 func (x *NodeDiff) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[79]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[81]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9443,7 +9580,7 @@ func (x *NodeDiff) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeDiff.ProtoReflect.Descriptor instead.
 func (*NodeDiff) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{79}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{81}
 }
 
 func (x *NodeDiff) GetDifferences() []*Difference {
@@ -9489,7 +9626,7 @@ type Difference struct {
 
 func (x *Difference) Reset() {
 	*x = Difference{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[82]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9501,7 +9638,7 @@ func (x *Difference) String() string {
 func (*Difference) ProtoMessage() {}
 
 func (x *Difference) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[80]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[82]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9514,7 +9651,7 @@ func (x *Difference) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Difference.ProtoReflect.Descriptor instead.
 func (*Difference) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{80}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{82}
 }
 
 func (x *Difference) GetPart() string {
@@ -9555,7 +9692,7 @@ type Encryption struct {
 
 func (x *Encryption) Reset() {
 	*x = Encryption{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[81]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[83]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9567,7 +9704,7 @@ func (x *Encryption) String() string {
 func (*Encryption) ProtoMessage() {}
 
 func (x *Encryption) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[81]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[83]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9580,7 +9717,7 @@ func (x *Encryption) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Encryption.ProtoReflect.Descriptor instead.
 func (*Encryption) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{81}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{83}
 }
 
 func (x *Encryption) GetAll() bool {
@@ -9624,7 +9761,7 @@ type Machine struct {
 
 func (x *Machine) Reset() {
 	*x = Machine{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[82]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[84]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9636,7 +9773,7 @@ func (x *Machine) String() string {
 func (*Machine) ProtoMessage() {}
 
 func (x *Machine) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[82]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[84]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9649,7 +9786,7 @@ func (x *Machine) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Machine.ProtoReflect.Descriptor instead.
 func (*Machine) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{82}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{84}
 }
 
 func (x *Machine) GetHostname() string {
@@ -9700,7 +9837,7 @@ type Selector struct {
 
 func (x *Selector) Reset() {
 	*x = Selector{}
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[83]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[85]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9712,7 +9849,7 @@ func (x *Selector) String() string {
 func (*Selector) ProtoMessage() {}
 
 func (x *Selector) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_objects_proto_msgTypes[83]
+	mi := &file_swarmnet_v1_objects_proto_msgTypes[85]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9725,7 +9862,7 @@ func (x *Selector) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Selector.ProtoReflect.Descriptor instead.
 func (*Selector) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{83}
+	return file_swarmnet_v1_objects_proto_rawDescGZIP(), []int{85}
 }
 
 func (x *Selector) GetIdPrefixes() []string {
@@ -10327,7 +10464,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x06health\x18\a \x01(\x0e2\x18.swarmnet.v1.HealthStateB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06health\x122\n" +
 	"\x05cause\x18\b \x01(\v2\x12.swarmnet.v1.CauseB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\x05cause\x12)\n" +
 	"\vlocal_binds\x18\t \x01(\bB\b\x90\xb5\x18\v\x98\xb5\x18\x01R\n" +
-	"localBinds\"\xac\t\n" +
+	"localBinds\"\x8e\n" +
+	"\n" +
 	"\x04Task\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x18\n" +
@@ -10357,13 +10495,23 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\vstop_reason\x18\x17 \x01(\tB\b\x90\xb5\x18\x06\xa0\xb5\x18\x01R\n" +
 	"stopReason\x12\x1a\n" +
 	"\x05owner\x18\x18 \x01(\tB\x04\x90\xb5\x18\x06R\x05owner\x12\x1c\n" +
-	"\x04tied\x18\x19 \x01(\bB\b\x90\xb5\x18\v\xa0\xb5\x18\x01R\x04tied\x1a@\n" +
+	"\x04tied\x18\x19 \x01(\bB\b\x90\xb5\x18\v\xa0\xb5\x18\x01R\x04tied\x12 \n" +
+	"\x06untied\x18\x1a \x01(\bB\b\x90\xb5\x18\f\xa0\xb5\x18\x01R\x06untied\x12>\n" +
+	"\vnew_folders\x18\x1b \x03(\v2\x13.swarmnet.v1.FolderB\b\x90\xb5\x18\f\xa0\xb5\x18\x01R\n" +
+	"newFolders\x1a@\n" +
 	"\x12ServiceLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\x1a>\n" +
 	"\x10GenerationsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"P\n" +
+	"\x05value\x18\x02 \x01(\x04R\x05value:\x028\x01\"L\n" +
+	"\x06Folder\x12\x12\n" +
+	"\x04path\x18\x01 \x01(\tR\x04path\x12.\n" +
+	"\x05owner\x18\x02 \x01(\v2\x18.swarmnet.v1.FolderOwnerR\x05owner\"E\n" +
+	"\vFolderOwner\x12\x10\n" +
+	"\x03uid\x18\x01 \x01(\rR\x03uid\x12\x10\n" +
+	"\x03gid\x18\x02 \x01(\rR\x03gid\x12\x12\n" +
+	"\x04mode\x18\x03 \x01(\rR\x04mode\"P\n" +
 	"\bAttempts\x12\x14\n" +
 	"\x05count\x18\x01 \x01(\x04R\x05count\x12.\n" +
 	"\x04last\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x04last\"\xe7\x02\n" +
@@ -10767,7 +10915,7 @@ func file_swarmnet_v1_objects_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_objects_proto_enumTypes = make([]protoimpl.EnumInfo, 23)
-var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 99)
+var file_swarmnet_v1_objects_proto_msgTypes = make([]protoimpl.MessageInfo, 101)
 var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(Role)(0),                     // 0: swarmnet.v1.Role
 	(Availability)(0),             // 1: swarmnet.v1.Availability
@@ -10845,70 +10993,72 @@ var file_swarmnet_v1_objects_proto_goTypes = []any{
 	(*Cause)(nil),                 // 73: swarmnet.v1.Cause
 	(*TaskStatus)(nil),            // 74: swarmnet.v1.TaskStatus
 	(*Task)(nil),                  // 75: swarmnet.v1.Task
-	(*Attempts)(nil),              // 76: swarmnet.v1.Attempts
-	(*Slot)(nil),                  // 77: swarmnet.v1.Slot
-	(*SlotAddr)(nil),              // 78: swarmnet.v1.SlotAddr
-	(*AddrPool)(nil),              // 79: swarmnet.v1.AddrPool
-	(*ClusterSpec)(nil),           // 80: swarmnet.v1.ClusterSpec
-	(*JoinToken)(nil),             // 81: swarmnet.v1.JoinToken
-	(*LimitedToken)(nil),          // 82: swarmnet.v1.LimitedToken
-	(*GossipKey)(nil),             // 83: swarmnet.v1.GossipKey
-	(*CertificateAuthority)(nil),  // 84: swarmnet.v1.CertificateAuthority
-	(*FormerRoot)(nil),            // 85: swarmnet.v1.FormerRoot
-	(*Cluster)(nil),               // 86: swarmnet.v1.Cluster
-	(*RecoveryState)(nil),         // 87: swarmnet.v1.RecoveryState
-	(*FormerManager)(nil),         // 88: swarmnet.v1.FormerManager
-	(*Origin)(nil),                // 89: swarmnet.v1.Origin
-	(*ClusterView)(nil),           // 90: swarmnet.v1.ClusterView
-	(*FloatingSpec)(nil),          // 91: swarmnet.v1.FloatingSpec
-	(*FloatingAddress)(nil),       // 92: swarmnet.v1.FloatingAddress
-	(*FloatingGrant)(nil),         // 93: swarmnet.v1.FloatingGrant
-	(*FloatingClaim)(nil),         // 94: swarmnet.v1.FloatingClaim
-	(*FloatingMove)(nil),          // 95: swarmnet.v1.FloatingMove
-	(*FloatingReport)(nil),        // 96: swarmnet.v1.FloatingReport
-	(*SandboxSpec)(nil),           // 97: swarmnet.v1.SandboxSpec
-	(*Sandbox)(nil),               // 98: swarmnet.v1.Sandbox
-	(*HealthResult)(nil),          // 99: swarmnet.v1.HealthResult
-	(*Adoption)(nil),              // 100: swarmnet.v1.Adoption
-	(*Claim)(nil),                 // 101: swarmnet.v1.Claim
-	(*NodeDiff)(nil),              // 102: swarmnet.v1.NodeDiff
-	(*Difference)(nil),            // 103: swarmnet.v1.Difference
-	(*Encryption)(nil),            // 104: swarmnet.v1.Encryption
-	(*Machine)(nil),               // 105: swarmnet.v1.Machine
-	(*Selector)(nil),              // 106: swarmnet.v1.Selector
-	nil,                           // 107: swarmnet.v1.NodeSpec.LabelsEntry
-	nil,                           // 108: swarmnet.v1.NodeDescription.ParentsEntry
-	nil,                           // 109: swarmnet.v1.IPAMConfig.AuxEntry
-	nil,                           // 110: swarmnet.v1.NetworkSpec.LabelsEntry
-	nil,                           // 111: swarmnet.v1.NetworkSpec.OptionsEntry
-	nil,                           // 112: swarmnet.v1.Subnet.AuxEntry
-	nil,                           // 113: swarmnet.v1.ServiceSpec.LabelsEntry
-	nil,                           // 114: swarmnet.v1.TaskSpec.LabelsEntry
-	nil,                           // 115: swarmnet.v1.TaskSpec.SysctlsEntry
-	nil,                           // 116: swarmnet.v1.RunOf.LabelsEntry
-	nil,                           // 117: swarmnet.v1.VolumeOptions.LabelsEntry
-	nil,                           // 118: swarmnet.v1.Task.ServiceLabelsEntry
-	nil,                           // 119: swarmnet.v1.Task.GenerationsEntry
-	nil,                           // 120: swarmnet.v1.FloatingSpec.LabelsEntry
-	nil,                           // 121: swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
-	(*timestamppb.Timestamp)(nil), // 122: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),   // 123: google.protobuf.Duration
+	(*Folder)(nil),                // 76: swarmnet.v1.Folder
+	(*FolderOwner)(nil),           // 77: swarmnet.v1.FolderOwner
+	(*Attempts)(nil),              // 78: swarmnet.v1.Attempts
+	(*Slot)(nil),                  // 79: swarmnet.v1.Slot
+	(*SlotAddr)(nil),              // 80: swarmnet.v1.SlotAddr
+	(*AddrPool)(nil),              // 81: swarmnet.v1.AddrPool
+	(*ClusterSpec)(nil),           // 82: swarmnet.v1.ClusterSpec
+	(*JoinToken)(nil),             // 83: swarmnet.v1.JoinToken
+	(*LimitedToken)(nil),          // 84: swarmnet.v1.LimitedToken
+	(*GossipKey)(nil),             // 85: swarmnet.v1.GossipKey
+	(*CertificateAuthority)(nil),  // 86: swarmnet.v1.CertificateAuthority
+	(*FormerRoot)(nil),            // 87: swarmnet.v1.FormerRoot
+	(*Cluster)(nil),               // 88: swarmnet.v1.Cluster
+	(*RecoveryState)(nil),         // 89: swarmnet.v1.RecoveryState
+	(*FormerManager)(nil),         // 90: swarmnet.v1.FormerManager
+	(*Origin)(nil),                // 91: swarmnet.v1.Origin
+	(*ClusterView)(nil),           // 92: swarmnet.v1.ClusterView
+	(*FloatingSpec)(nil),          // 93: swarmnet.v1.FloatingSpec
+	(*FloatingAddress)(nil),       // 94: swarmnet.v1.FloatingAddress
+	(*FloatingGrant)(nil),         // 95: swarmnet.v1.FloatingGrant
+	(*FloatingClaim)(nil),         // 96: swarmnet.v1.FloatingClaim
+	(*FloatingMove)(nil),          // 97: swarmnet.v1.FloatingMove
+	(*FloatingReport)(nil),        // 98: swarmnet.v1.FloatingReport
+	(*SandboxSpec)(nil),           // 99: swarmnet.v1.SandboxSpec
+	(*Sandbox)(nil),               // 100: swarmnet.v1.Sandbox
+	(*HealthResult)(nil),          // 101: swarmnet.v1.HealthResult
+	(*Adoption)(nil),              // 102: swarmnet.v1.Adoption
+	(*Claim)(nil),                 // 103: swarmnet.v1.Claim
+	(*NodeDiff)(nil),              // 104: swarmnet.v1.NodeDiff
+	(*Difference)(nil),            // 105: swarmnet.v1.Difference
+	(*Encryption)(nil),            // 106: swarmnet.v1.Encryption
+	(*Machine)(nil),               // 107: swarmnet.v1.Machine
+	(*Selector)(nil),              // 108: swarmnet.v1.Selector
+	nil,                           // 109: swarmnet.v1.NodeSpec.LabelsEntry
+	nil,                           // 110: swarmnet.v1.NodeDescription.ParentsEntry
+	nil,                           // 111: swarmnet.v1.IPAMConfig.AuxEntry
+	nil,                           // 112: swarmnet.v1.NetworkSpec.LabelsEntry
+	nil,                           // 113: swarmnet.v1.NetworkSpec.OptionsEntry
+	nil,                           // 114: swarmnet.v1.Subnet.AuxEntry
+	nil,                           // 115: swarmnet.v1.ServiceSpec.LabelsEntry
+	nil,                           // 116: swarmnet.v1.TaskSpec.LabelsEntry
+	nil,                           // 117: swarmnet.v1.TaskSpec.SysctlsEntry
+	nil,                           // 118: swarmnet.v1.RunOf.LabelsEntry
+	nil,                           // 119: swarmnet.v1.VolumeOptions.LabelsEntry
+	nil,                           // 120: swarmnet.v1.Task.ServiceLabelsEntry
+	nil,                           // 121: swarmnet.v1.Task.GenerationsEntry
+	nil,                           // 122: swarmnet.v1.FloatingSpec.LabelsEntry
+	nil,                           // 123: swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	(*timestamppb.Timestamp)(nil), // 124: google.protobuf.Timestamp
+	(*durationpb.Duration)(nil),   // 125: google.protobuf.Duration
 }
 var file_swarmnet_v1_objects_proto_depIdxs = []int32{
-	122, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
-	122, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
-	107, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
+	124, // 0: swarmnet.v1.Meta.created_at:type_name -> google.protobuf.Timestamp
+	124, // 1: swarmnet.v1.Meta.updated_at:type_name -> google.protobuf.Timestamp
+	109, // 2: swarmnet.v1.NodeSpec.labels:type_name -> swarmnet.v1.NodeSpec.LabelsEntry
 	0,   // 3: swarmnet.v1.NodeSpec.role:type_name -> swarmnet.v1.Role
 	1,   // 4: swarmnet.v1.NodeSpec.availability:type_name -> swarmnet.v1.Availability
 	23,  // 5: swarmnet.v1.NodeDescription.routes:type_name -> swarmnet.v1.Prefix
 	65,  // 6: swarmnet.v1.NodeDescription.resources:type_name -> swarmnet.v1.Resources
-	123, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
+	125, // 7: swarmnet.v1.NodeDescription.round_trip:type_name -> google.protobuf.Duration
 	27,  // 8: swarmnet.v1.NodeDescription.links:type_name -> swarmnet.v1.HostLink
-	108, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
+	110, // 9: swarmnet.v1.NodeDescription.parents:type_name -> swarmnet.v1.NodeDescription.ParentsEntry
 	23,  // 10: swarmnet.v1.HostLink.addrs:type_name -> swarmnet.v1.Prefix
 	2,   // 11: swarmnet.v1.NodeStatus.state:type_name -> swarmnet.v1.NodeState
-	122, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
-	122, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
+	124, // 12: swarmnet.v1.NodeStatus.since:type_name -> google.protobuf.Timestamp
+	124, // 13: swarmnet.v1.NodeStatus.awaited:type_name -> google.protobuf.Timestamp
 	3,   // 14: swarmnet.v1.NodeStatus.stopping:type_name -> swarmnet.v1.Stopping
 	24,  // 15: swarmnet.v1.Node.meta:type_name -> swarmnet.v1.Meta
 	25,  // 16: swarmnet.v1.Node.spec:type_name -> swarmnet.v1.NodeSpec
@@ -10918,19 +11068,19 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	23,  // 20: swarmnet.v1.Node.ingress:type_name -> swarmnet.v1.Prefix
 	33,  // 21: swarmnet.v1.Node.degraded:type_name -> swarmnet.v1.DegradedPort
 	32,  // 22: swarmnet.v1.Node.failures:type_name -> swarmnet.v1.PartFailure
-	105, // 23: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
+	107, // 23: swarmnet.v1.Node.original:type_name -> swarmnet.v1.Machine
 	31,  // 24: swarmnet.v1.Node.paths:type_name -> swarmnet.v1.PeerPath
 	30,  // 25: swarmnet.v1.Node.switch_report:type_name -> swarmnet.v1.SwitchReport
 	8,   // 26: swarmnet.v1.DegradedPort.protocol:type_name -> swarmnet.v1.Protocol
 	23,  // 27: swarmnet.v1.IPAMConfig.subnet:type_name -> swarmnet.v1.Prefix
 	23,  // 28: swarmnet.v1.IPAMConfig.range:type_name -> swarmnet.v1.Prefix
-	109, // 29: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
-	110, // 30: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
-	111, // 31: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
+	111, // 29: swarmnet.v1.IPAMConfig.aux:type_name -> swarmnet.v1.IPAMConfig.AuxEntry
+	112, // 30: swarmnet.v1.NetworkSpec.labels:type_name -> swarmnet.v1.NetworkSpec.LabelsEntry
+	113, // 31: swarmnet.v1.NetworkSpec.options:type_name -> swarmnet.v1.NetworkSpec.OptionsEntry
 	34,  // 32: swarmnet.v1.NetworkSpec.ipam:type_name -> swarmnet.v1.IPAMConfig
 	23,  // 33: swarmnet.v1.Subnet.prefix:type_name -> swarmnet.v1.Prefix
 	23,  // 34: swarmnet.v1.Subnet.range:type_name -> swarmnet.v1.Prefix
-	112, // 35: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
+	114, // 35: swarmnet.v1.Subnet.aux:type_name -> swarmnet.v1.Subnet.AuxEntry
 	24,  // 36: swarmnet.v1.Network.meta:type_name -> swarmnet.v1.Meta
 	35,  // 37: swarmnet.v1.Network.spec:type_name -> swarmnet.v1.NetworkSpec
 	36,  // 38: swarmnet.v1.Network.subnets:type_name -> swarmnet.v1.Subnet
@@ -10943,11 +11093,11 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	13,  // 45: swarmnet.v1.PeerEndpoint.state:type_name -> swarmnet.v1.TaskState
 	8,   // 46: swarmnet.v1.PortSpec.protocol:type_name -> swarmnet.v1.Protocol
 	9,   // 47: swarmnet.v1.PortSpec.mode:type_name -> swarmnet.v1.PublishMode
-	123, // 48: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
+	125, // 48: swarmnet.v1.UpdateConfig.delay:type_name -> google.protobuf.Duration
 	10,  // 49: swarmnet.v1.UpdateConfig.order:type_name -> swarmnet.v1.UpdateOrder
 	11,  // 50: swarmnet.v1.UpdateConfig.failure_action:type_name -> swarmnet.v1.FailureAction
-	123, // 51: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
-	113, // 52: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
+	125, // 51: swarmnet.v1.UpdateConfig.monitor:type_name -> google.protobuf.Duration
+	115, // 52: swarmnet.v1.ServiceSpec.labels:type_name -> swarmnet.v1.ServiceSpec.LabelsEntry
 	4,   // 53: swarmnet.v1.ServiceSpec.mode:type_name -> swarmnet.v1.ServiceMode
 	62,  // 54: swarmnet.v1.ServiceSpec.task:type_name -> swarmnet.v1.TaskSpec
 	41,  // 55: swarmnet.v1.ServiceSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
@@ -10955,12 +11105,12 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	40,  // 57: swarmnet.v1.ServiceSpec.ports:type_name -> swarmnet.v1.PortSpec
 	42,  // 58: swarmnet.v1.ServiceSpec.update:type_name -> swarmnet.v1.UpdateConfig
 	42,  // 59: swarmnet.v1.ServiceSpec.rollback:type_name -> swarmnet.v1.UpdateConfig
-	123, // 60: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
+	125, // 60: swarmnet.v1.ServiceSpec.drain_delay:type_name -> google.protobuf.Duration
 	6,   // 61: swarmnet.v1.ServiceSpec.affinity:type_name -> swarmnet.v1.Affinity
 	7,   // 62: swarmnet.v1.ServiceSpec.balance:type_name -> swarmnet.v1.Balance
 	12,  // 63: swarmnet.v1.UpdateStatus.state:type_name -> swarmnet.v1.UpdateState
-	122, // 64: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
-	122, // 65: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
+	124, // 64: swarmnet.v1.UpdateStatus.started:type_name -> google.protobuf.Timestamp
+	124, // 65: swarmnet.v1.UpdateStatus.completed:type_name -> google.protobuf.Timestamp
 	73,  // 66: swarmnet.v1.UpdateStatus.cause:type_name -> swarmnet.v1.Cause
 	24,  // 67: swarmnet.v1.Service.meta:type_name -> swarmnet.v1.Meta
 	43,  // 68: swarmnet.v1.Service.spec:type_name -> swarmnet.v1.ServiceSpec
@@ -10976,52 +11126,52 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	13,  // 78: swarmnet.v1.ServiceProblem.task_state:type_name -> swarmnet.v1.TaskState
 	73,  // 79: swarmnet.v1.ServiceProblem.cause:type_name -> swarmnet.v1.Cause
 	15,  // 80: swarmnet.v1.RestartPolicy.condition:type_name -> swarmnet.v1.RestartCondition
-	123, // 81: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
-	123, // 82: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
-	123, // 83: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
-	123, // 84: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
-	123, // 85: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
-	123, // 86: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
+	125, // 81: swarmnet.v1.RestartPolicy.delay:type_name -> google.protobuf.Duration
+	125, // 82: swarmnet.v1.RestartPolicy.window:type_name -> google.protobuf.Duration
+	125, // 83: swarmnet.v1.HealthCheck.interval:type_name -> google.protobuf.Duration
+	125, // 84: swarmnet.v1.HealthCheck.timeout:type_name -> google.protobuf.Duration
+	125, // 85: swarmnet.v1.HealthCheck.start_period:type_name -> google.protobuf.Duration
+	125, // 86: swarmnet.v1.HealthCheck.start_interval:type_name -> google.protobuf.Duration
 	52,  // 87: swarmnet.v1.HealthCheck.defaults:type_name -> swarmnet.v1.CheckDefaults
-	123, // 88: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
-	123, // 89: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
+	125, // 88: swarmnet.v1.CheckDefaults.interval:type_name -> google.protobuf.Duration
+	125, // 89: swarmnet.v1.CheckDefaults.timeout:type_name -> google.protobuf.Duration
 	17,  // 90: swarmnet.v1.Container.pull:type_name -> swarmnet.v1.PullPolicy
 	58,  // 91: swarmnet.v1.Container.devices:type_name -> swarmnet.v1.Device
 	59,  // 92: swarmnet.v1.Container.log:type_name -> swarmnet.v1.LogLimits
 	60,  // 93: swarmnet.v1.Container.check:type_name -> swarmnet.v1.ImageCheck
 	57,  // 94: swarmnet.v1.Container.host_access:type_name -> swarmnet.v1.HostAccess
-	123, // 95: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
-	123, // 96: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
-	123, // 97: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
-	123, // 98: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
+	125, // 95: swarmnet.v1.ImageCheck.interval:type_name -> google.protobuf.Duration
+	125, // 96: swarmnet.v1.ImageCheck.timeout:type_name -> google.protobuf.Duration
+	125, // 97: swarmnet.v1.ImageCheck.start_period:type_name -> google.protobuf.Duration
+	125, // 98: swarmnet.v1.ImageCheck.start_interval:type_name -> google.protobuf.Duration
 	18,  // 99: swarmnet.v1.SecretRef.kind:type_name -> swarmnet.v1.SecretKind
-	114, // 100: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
+	116, // 100: swarmnet.v1.TaskSpec.labels:type_name -> swarmnet.v1.TaskSpec.LabelsEntry
 	53,  // 101: swarmnet.v1.TaskSpec.dns:type_name -> swarmnet.v1.DNSConfig
 	54,  // 102: swarmnet.v1.TaskSpec.hosts:type_name -> swarmnet.v1.HostEntry
 	50,  // 103: swarmnet.v1.TaskSpec.restart:type_name -> swarmnet.v1.RestartPolicy
 	55,  // 104: swarmnet.v1.TaskSpec.placement:type_name -> swarmnet.v1.Placement
 	51,  // 105: swarmnet.v1.TaskSpec.health:type_name -> swarmnet.v1.HealthCheck
-	123, // 106: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
+	125, // 106: swarmnet.v1.TaskSpec.stop_grace_period:type_name -> google.protobuf.Duration
 	67,  // 107: swarmnet.v1.TaskSpec.resources:type_name -> swarmnet.v1.TaskResources
 	68,  // 108: swarmnet.v1.TaskSpec.ulimits:type_name -> swarmnet.v1.Ulimit
-	115, // 109: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
+	117, // 109: swarmnet.v1.TaskSpec.sysctls:type_name -> swarmnet.v1.TaskSpec.SysctlsEntry
 	69,  // 110: swarmnet.v1.TaskSpec.privileges:type_name -> swarmnet.v1.Privileges
 	70,  // 111: swarmnet.v1.TaskSpec.mounts:type_name -> swarmnet.v1.Mount
 	56,  // 112: swarmnet.v1.TaskSpec.container:type_name -> swarmnet.v1.Container
 	64,  // 113: swarmnet.v1.TaskSpec.node_loss:type_name -> swarmnet.v1.NodeLossPolicy
 	61,  // 114: swarmnet.v1.TaskSpec.secrets:type_name -> swarmnet.v1.SecretRef
 	63,  // 115: swarmnet.v1.TaskSpec.run_of:type_name -> swarmnet.v1.RunOf
-	116, // 116: swarmnet.v1.RunOf.labels:type_name -> swarmnet.v1.RunOf.LabelsEntry
+	118, // 116: swarmnet.v1.RunOf.labels:type_name -> swarmnet.v1.RunOf.LabelsEntry
 	19,  // 117: swarmnet.v1.NodeLossPolicy.action:type_name -> swarmnet.v1.NodeLossAction
-	123, // 118: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
+	125, // 118: swarmnet.v1.NodeLossPolicy.fence_after:type_name -> google.protobuf.Duration
 	66,  // 119: swarmnet.v1.TaskResources.limits:type_name -> swarmnet.v1.Limits
 	65,  // 120: swarmnet.v1.TaskResources.reservations:type_name -> swarmnet.v1.Resources
 	20,  // 121: swarmnet.v1.Mount.type:type_name -> swarmnet.v1.MountType
 	72,  // 122: swarmnet.v1.Mount.tmpfs:type_name -> swarmnet.v1.TmpfsOptions
 	71,  // 123: swarmnet.v1.Mount.volume:type_name -> swarmnet.v1.VolumeOptions
-	117, // 124: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
+	119, // 124: swarmnet.v1.VolumeOptions.labels:type_name -> swarmnet.v1.VolumeOptions.LabelsEntry
 	13,  // 125: swarmnet.v1.TaskStatus.state:type_name -> swarmnet.v1.TaskState
-	122, // 126: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
+	124, // 126: swarmnet.v1.TaskStatus.at:type_name -> google.protobuf.Timestamp
 	16,  // 127: swarmnet.v1.TaskStatus.health:type_name -> swarmnet.v1.HealthState
 	73,  // 128: swarmnet.v1.TaskStatus.cause:type_name -> swarmnet.v1.Cause
 	24,  // 129: swarmnet.v1.Task.meta:type_name -> swarmnet.v1.Meta
@@ -11030,81 +11180,83 @@ var file_swarmnet_v1_objects_proto_depIdxs = []int32{
 	40,  // 132: swarmnet.v1.Task.ports:type_name -> swarmnet.v1.PortSpec
 	14,  // 133: swarmnet.v1.Task.desired:type_name -> swarmnet.v1.DesiredState
 	74,  // 134: swarmnet.v1.Task.status:type_name -> swarmnet.v1.TaskStatus
-	122, // 135: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
-	122, // 136: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
+	124, // 135: swarmnet.v1.Task.not_before:type_name -> google.protobuf.Timestamp
+	124, // 136: swarmnet.v1.Task.balanced_at:type_name -> google.protobuf.Timestamp
 	41,  // 137: swarmnet.v1.Task.connected:type_name -> swarmnet.v1.NetworkAttachment
-	118, // 138: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
-	76,  // 139: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
-	119, // 140: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
-	122, // 141: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
-	24,  // 142: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
-	78,  // 143: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
-	23,  // 144: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
-	23,  // 145: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
-	79,  // 146: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
-	123, // 147: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
-	123, // 148: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
-	123, // 149: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
-	123, // 150: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
-	104, // 151: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
-	0,   // 152: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
-	0,   // 153: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
-	122, // 154: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
-	122, // 155: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
-	85,  // 156: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
-	24,  // 157: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
-	80,  // 158: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	81,  // 159: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
-	83,  // 160: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	122, // 161: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
-	82,  // 162: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
-	84,  // 163: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
-	87,  // 164: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
-	122, // 165: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
-	122, // 166: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
-	88,  // 167: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
-	83,  // 168: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
-	123, // 169: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
-	37,  // 170: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
-	104, // 171: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
-	23,  // 172: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
-	92,  // 173: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
-	120, // 174: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
-	24,  // 175: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
-	91,  // 176: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
-	95,  // 177: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
-	96,  // 178: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
-	93,  // 179: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
-	122, // 180: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
-	122, // 181: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
-	94,  // 182: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
-	62,  // 183: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
-	21,  // 184: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
-	41,  // 185: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
-	40,  // 186: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
-	121, // 187: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
-	24,  // 188: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
-	97,  // 189: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
-	38,  // 190: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
-	40,  // 191: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
-	22,  // 192: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
-	74,  // 193: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
-	122, // 194: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
-	122, // 195: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
-	100, // 196: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
-	99,  // 197: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
-	122, // 198: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
-	122, // 199: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
-	101, // 200: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
-	40,  // 201: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
-	103, // 202: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
-	32,  // 203: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
-	123, // 204: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
-	205, // [205:205] is the sub-list for method output_type
-	205, // [205:205] is the sub-list for method input_type
-	205, // [205:205] is the sub-list for extension type_name
-	205, // [205:205] is the sub-list for extension extendee
-	0,   // [0:205] is the sub-list for field type_name
+	120, // 138: swarmnet.v1.Task.service_labels:type_name -> swarmnet.v1.Task.ServiceLabelsEntry
+	78,  // 139: swarmnet.v1.Task.attempts:type_name -> swarmnet.v1.Attempts
+	121, // 140: swarmnet.v1.Task.generations:type_name -> swarmnet.v1.Task.GenerationsEntry
+	76,  // 141: swarmnet.v1.Task.new_folders:type_name -> swarmnet.v1.Folder
+	77,  // 142: swarmnet.v1.Folder.owner:type_name -> swarmnet.v1.FolderOwner
+	124, // 143: swarmnet.v1.Attempts.last:type_name -> google.protobuf.Timestamp
+	24,  // 144: swarmnet.v1.Slot.meta:type_name -> swarmnet.v1.Meta
+	80,  // 145: swarmnet.v1.Slot.addrs:type_name -> swarmnet.v1.SlotAddr
+	23,  // 146: swarmnet.v1.SlotAddr.addr:type_name -> swarmnet.v1.Prefix
+	23,  // 147: swarmnet.v1.AddrPool.base:type_name -> swarmnet.v1.Prefix
+	81,  // 148: swarmnet.v1.ClusterSpec.addr_pools:type_name -> swarmnet.v1.AddrPool
+	125, // 149: swarmnet.v1.ClusterSpec.cert_expiry:type_name -> google.protobuf.Duration
+	125, // 150: swarmnet.v1.ClusterSpec.heartbeat_period:type_name -> google.protobuf.Duration
+	125, // 151: swarmnet.v1.ClusterSpec.down_after:type_name -> google.protobuf.Duration
+	125, // 152: swarmnet.v1.ClusterSpec.address_rest:type_name -> google.protobuf.Duration
+	106, // 153: swarmnet.v1.ClusterSpec.encryption:type_name -> swarmnet.v1.Encryption
+	0,   // 154: swarmnet.v1.JoinToken.role:type_name -> swarmnet.v1.Role
+	0,   // 155: swarmnet.v1.LimitedToken.role:type_name -> swarmnet.v1.Role
+	124, // 156: swarmnet.v1.LimitedToken.created:type_name -> google.protobuf.Timestamp
+	124, // 157: swarmnet.v1.LimitedToken.expires:type_name -> google.protobuf.Timestamp
+	87,  // 158: swarmnet.v1.CertificateAuthority.former:type_name -> swarmnet.v1.FormerRoot
+	24,  // 159: swarmnet.v1.Cluster.meta:type_name -> swarmnet.v1.Meta
+	82,  // 160: swarmnet.v1.Cluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	83,  // 161: swarmnet.v1.Cluster.tokens:type_name -> swarmnet.v1.JoinToken
+	85,  // 162: swarmnet.v1.Cluster.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	124, // 163: swarmnet.v1.Cluster.gossip_key_created:type_name -> google.protobuf.Timestamp
+	84,  // 164: swarmnet.v1.Cluster.limited_tokens:type_name -> swarmnet.v1.LimitedToken
+	86,  // 165: swarmnet.v1.Cluster.ca:type_name -> swarmnet.v1.CertificateAuthority
+	89,  // 166: swarmnet.v1.Cluster.recovery:type_name -> swarmnet.v1.RecoveryState
+	124, // 167: swarmnet.v1.Cluster.last_backup:type_name -> google.protobuf.Timestamp
+	124, // 168: swarmnet.v1.RecoveryState.due:type_name -> google.protobuf.Timestamp
+	90,  // 169: swarmnet.v1.RecoveryState.former:type_name -> swarmnet.v1.FormerManager
+	85,  // 170: swarmnet.v1.ClusterView.gossip_keys:type_name -> swarmnet.v1.GossipKey
+	125, // 171: swarmnet.v1.ClusterView.address_rest:type_name -> google.protobuf.Duration
+	37,  // 172: swarmnet.v1.ClusterView.attachable:type_name -> swarmnet.v1.Network
+	106, // 173: swarmnet.v1.ClusterView.encryption:type_name -> swarmnet.v1.Encryption
+	23,  // 174: swarmnet.v1.ClusterView.encrypted_subnets:type_name -> swarmnet.v1.Prefix
+	94,  // 175: swarmnet.v1.ClusterView.floating:type_name -> swarmnet.v1.FloatingAddress
+	122, // 176: swarmnet.v1.FloatingSpec.labels:type_name -> swarmnet.v1.FloatingSpec.LabelsEntry
+	24,  // 177: swarmnet.v1.FloatingAddress.meta:type_name -> swarmnet.v1.Meta
+	93,  // 178: swarmnet.v1.FloatingAddress.spec:type_name -> swarmnet.v1.FloatingSpec
+	97,  // 179: swarmnet.v1.FloatingAddress.move:type_name -> swarmnet.v1.FloatingMove
+	98,  // 180: swarmnet.v1.FloatingAddress.reports:type_name -> swarmnet.v1.FloatingReport
+	95,  // 181: swarmnet.v1.FloatingAddress.grant:type_name -> swarmnet.v1.FloatingGrant
+	124, // 182: swarmnet.v1.FloatingMove.at:type_name -> google.protobuf.Timestamp
+	124, // 183: swarmnet.v1.FloatingReport.since:type_name -> google.protobuf.Timestamp
+	96,  // 184: swarmnet.v1.FloatingReport.claim:type_name -> swarmnet.v1.FloatingClaim
+	62,  // 185: swarmnet.v1.SandboxSpec.task:type_name -> swarmnet.v1.TaskSpec
+	21,  // 186: swarmnet.v1.SandboxSpec.mode:type_name -> swarmnet.v1.NetworkMode
+	41,  // 187: swarmnet.v1.SandboxSpec.networks:type_name -> swarmnet.v1.NetworkAttachment
+	40,  // 188: swarmnet.v1.SandboxSpec.ports:type_name -> swarmnet.v1.PortSpec
+	123, // 189: swarmnet.v1.SandboxSpec.tmpfs_options:type_name -> swarmnet.v1.SandboxSpec.TmpfsOptionsEntry
+	24,  // 190: swarmnet.v1.Sandbox.meta:type_name -> swarmnet.v1.Meta
+	99,  // 191: swarmnet.v1.Sandbox.spec:type_name -> swarmnet.v1.SandboxSpec
+	38,  // 192: swarmnet.v1.Sandbox.endpoints:type_name -> swarmnet.v1.Endpoint
+	40,  // 193: swarmnet.v1.Sandbox.ports:type_name -> swarmnet.v1.PortSpec
+	22,  // 194: swarmnet.v1.Sandbox.state:type_name -> swarmnet.v1.SandboxState
+	74,  // 195: swarmnet.v1.Sandbox.status:type_name -> swarmnet.v1.TaskStatus
+	124, // 196: swarmnet.v1.Sandbox.started:type_name -> google.protobuf.Timestamp
+	124, // 197: swarmnet.v1.Sandbox.finished:type_name -> google.protobuf.Timestamp
+	102, // 198: swarmnet.v1.Sandbox.adoption:type_name -> swarmnet.v1.Adoption
+	101, // 199: swarmnet.v1.Sandbox.health_log:type_name -> swarmnet.v1.HealthResult
+	124, // 200: swarmnet.v1.HealthResult.started:type_name -> google.protobuf.Timestamp
+	124, // 201: swarmnet.v1.HealthResult.finished:type_name -> google.protobuf.Timestamp
+	103, // 202: swarmnet.v1.Adoption.claims:type_name -> swarmnet.v1.Claim
+	40,  // 203: swarmnet.v1.Claim.ports:type_name -> swarmnet.v1.PortSpec
+	105, // 204: swarmnet.v1.NodeDiff.differences:type_name -> swarmnet.v1.Difference
+	32,  // 205: swarmnet.v1.NodeDiff.failures:type_name -> swarmnet.v1.PartFailure
+	125, // 206: swarmnet.v1.Encryption.key_lifetime:type_name -> google.protobuf.Duration
+	207, // [207:207] is the sub-list for method output_type
+	207, // [207:207] is the sub-list for method input_type
+	207, // [207:207] is the sub-list for extension type_name
+	207, // [207:207] is the sub-list for extension extendee
+	0,   // [0:207] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_objects_proto_init() }
@@ -11123,7 +11275,7 @@ func file_swarmnet_v1_objects_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_objects_proto_rawDesc), len(file_swarmnet_v1_objects_proto_rawDesc)),
 			NumEnums:      23,
-			NumMessages:   99,
+			NumMessages:   101,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

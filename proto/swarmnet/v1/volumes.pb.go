@@ -770,16 +770,12 @@ type FindPathsRequest struct {
 	Paths []string `protobuf:"bytes,1,rep,name=paths,proto3" json:"paths,omitempty"`
 	// Id of the only node to ask. Empty: all.
 	Node string `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
-	// Fill in PathDetails.storage. For that, the nodes create a hidden file in or above each path, and remove it again.
-	TestSharing bool `protobuf:"varint,3,opt,name=test_sharing,json=testSharing,proto3" json:"test_sharing,omitempty"`
 	// Create the missing paths as directories. It needs node.
 	Create bool `protobuf:"varint,4,opt,name=create,proto3" json:"create,omitempty"`
 	// Record on the node that it has the current data of the paths. It needs node.
 	Choose bool `protobuf:"varint,5,opt,name=choose,proto3" json:"choose,omitempty"`
-	// Set by the manager: the time of the request. It names the hidden files, and orders the choices.
+	// Set by the manager: the time of the request. It orders the choices.
 	Time *timestamppb.Timestamp `protobuf:"bytes,6,opt,name=time,proto3" json:"time,omitempty"`
-	// Set by the manager: only remove the hidden files.
-	EndTest bool `protobuf:"varint,7,opt,name=end_test,json=endTest,proto3" json:"end_test,omitempty"`
 	// With choose: record instead that the services of the paths have left for the node of this name.
 	LeftFor       string `protobuf:"bytes,8,opt,name=left_for,json=leftFor,proto3" json:"left_for,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -830,13 +826,6 @@ func (x *FindPathsRequest) GetNode() string {
 	return ""
 }
 
-func (x *FindPathsRequest) GetTestSharing() bool {
-	if x != nil {
-		return x.TestSharing
-	}
-	return false
-}
-
 func (x *FindPathsRequest) GetCreate() bool {
 	if x != nil {
 		return x.Create
@@ -856,13 +845,6 @@ func (x *FindPathsRequest) GetTime() *timestamppb.Timestamp {
 		return x.Time
 	}
 	return nil
-}
-
-func (x *FindPathsRequest) GetEndTest() bool {
-	if x != nil {
-		return x.EndTest
-	}
-	return false
 }
 
 func (x *FindPathsRequest) GetLeftFor() string {
@@ -987,7 +969,7 @@ type PathDetails struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// It is a socket, a device or a pipe.
 	Special bool `protobuf:"varint,1,opt,name=special,proto3" json:"special,omitempty"`
-	// Within one response, it is equal for the nodes that share the path. Empty: not tested, or not writable.
+	// Equal for nodes that run on one kernel and see the same directory, as those of a lab do.
 	Storage string `protobuf:"bytes,2,opt,name=storage,proto3" json:"storage,omitempty"`
 	// Time at which the node was last chosen for the path's data. Absent: never.
 	Chosen *timestamppb.Timestamp `protobuf:"bytes,3,opt,name=chosen,proto3" json:"chosen,omitempty"`
@@ -1259,16 +1241,14 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\x05names\x18\x01 \x03(\tR\x05names\"\"\n" +
 	"\n" +
 	"VolumeSize\x12\x14\n" +
-	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\"\xf5\x01\n" +
+	"\x05bytes\x18\x01 \x01(\x04R\x05bytes\"\xc3\x01\n" +
 	"\x10FindPathsRequest\x12\x14\n" +
 	"\x05paths\x18\x01 \x03(\tR\x05paths\x12\x12\n" +
-	"\x04node\x18\x02 \x01(\tR\x04node\x12!\n" +
-	"\ftest_sharing\x18\x03 \x01(\bR\vtestSharing\x12\x16\n" +
+	"\x04node\x18\x02 \x01(\tR\x04node\x12\x16\n" +
 	"\x06create\x18\x04 \x01(\bR\x06create\x12\x16\n" +
 	"\x06choose\x18\x05 \x01(\bR\x06choose\x12.\n" +
 	"\x04time\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x04time\x12\x19\n" +
-	"\bend_test\x18\a \x01(\bR\aendTest\x12\x19\n" +
-	"\bleft_for\x18\b \x01(\tR\aleftFor\"\xa6\x01\n" +
+	"\bleft_for\x18\b \x01(\tR\aleftForJ\x04\b\x03\x10\x04J\x04\b\a\x10\b\"\xa6\x01\n" +
 	"\x11FindPathsResponse\x12?\n" +
 	"\x05nodes\x18\x01 \x03(\v2).swarmnet.v1.FindPathsResponse.NodesEntryR\x05nodes\x1aP\n" +
 	"\n" +

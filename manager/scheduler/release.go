@@ -1,0 +1,57 @@
+package scheduler
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/manager/volumeplacement"
+	"github.com/swarmnet/swarmnet/model"
+)
+
+// Releases has the commands that release a slot, and those that write to its folders. They must share one log entry, so
+// that no task starts in between.
+type Releases struct {
+	Commands []state.Command
+	Tasks    []*model.Task // the next tasks of the released slots
+	Notes    []string
+}
+
+// PlanReleases is PlanRelease for a slot and the sharers of its folders. The error may be a *state.Rejection.
+func PlanReleases(v *state.State, first state.ReleaseSlot, now time.Time) (plan Releases, _ error) {
+	service, _ := v.Service(first.Service)
+	if node := binds.Node(service.Spec); node != "" && node != first.Node {
+		return plan, fmt.Errorf("a deploy of an older swarmnet has constrained service %s to its node: upgrade all "+
+			"managers, and deploy its stack again", service.Spec.Name)
+	}
+	d, task := state.NewDraft(v, now), new(service.NextTask(first.Slot))
+	tasks := []*model.Task{task}
+	if slot, _ := v.Slot(first.Service, first.Slot); slot.Node != first.Node {
+		tasks = append(tasks, volumeplacement.In(v).FolderSharers(task)...)
+	}
+	for i, t := range tasks {
+		if slot, _ := d.View().Slot(t.Service, t.Slot); i > 0 && slot.Node == first.Node { // its volumes have taken it along
+			plan.Tasks = append(plan.Tasks, t)
+			continue
+		}
+		asked := state.ReleaseSlot{Service: t.Service, Slot: t.Slot, Node: first.Node, Stop: first.Stop}
+		release, notes, err := PlanRelease(d.View(), asked)
+		if err != nil {
+			return Releases{}, err
+		}
+		if i > 0 {
+			plan.Notes = append(plan.Notes, task.SlotName()+" takes "+t.SlotName()+" along, because they share a folder")
+		}
+		plan.Notes = append(plan.Notes, notes...)
+		if release == nil {
+			continue
+		}
+		if r := d.Do(release); r.Err != nil {
+			return Releases{}, r.Err
+		}
+		plan.Commands = append(plan.Commands, release)
+		plan.Tasks = append(plan.Tasks, t)
+	}
+	return plan, nil
+}
