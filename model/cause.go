@@ -66,9 +66,10 @@ const (
 	CauseAwaitsNode   CauseCode = "awaits-node"     // the slot
 	CauseAwaitsUser   CauseCode = "awaits-decision" // the slot
 	CauseVolumeMoves  CauseCode = "volume-moves"
-	CauseVolumeLost   CauseCode = "volume-missing" // the volume
-	CauseBindLacking  CauseCode = "bind-lacking"   // the source, or its files, that only other nodes have
-	CauseUnmounted    CauseCode = "unmounted"      // the source
+	CauseVolumeLost   CauseCode = "volume-missing"   // the volume
+	CauseInDocker     CauseCode = "volume-in-docker" // the volume
+	CauseBindLacking  CauseCode = "bind-lacking"     // the source, or its files, that only other nodes have
+	CauseUnmounted    CauseCode = "unmounted"        // the source
 )
 
 // CauseUnkillable is the cause of a task with data that must end, but whose process survives SIGKILL. Its slot waits.
@@ -157,7 +158,8 @@ func (s TaskStatus) HeldUp() bool {
 	if s.State < TaskAssigned {
 		return s.Message != "" && why.Code != CausePassing
 	}
-	return why.SlotWaits() || why.Code == CauseVolumeLost || why.Code == CauseUnmounted || why.Code == CauseSecondWriter
+	lacksData := why.Code == CauseVolumeLost || why.Code == CauseInDocker || why.Code == CauseUnmounted
+	return why.SlotWaits() || lacksData || why.Code == CauseSecondWriter
 }
 
 // Why returns the cause of a problem, also if an older manager has reported it.

@@ -31,7 +31,7 @@ func (c *statusBuilder) addMemberProblems() {
 		}
 		forDrain := t.Owner == "" && isDrainedOrShuttingDown(c.node(t.Node)) // a sidecar only follows its owner
 		// A rollout replaces the tasks that differ from the spec, and those that a rebalance has chosen (Displaced).
-		forRollout := explainRollout && !c.isUpdated(t) && (t.Displaced || differsFromSpec(&c.Service, t))
+		forRollout := explainRollout && !c.isUpdated(t) && (t.Displaced || c.needsNewSpec(t))
 		if !forDrain && !forRollout {
 			continue
 		}

@@ -1,7 +1,6 @@
 package orchestrator
 
 import (
-	"reflect"
 	"slices"
 	"time"
 
@@ -39,7 +38,7 @@ func lastPeriodicRun(sl *slot, next *model.Task) *model.Task {
 	return sl.newestWhere(func(t *model.Task) bool {
 		state := t.Status.State
 		ended := state == model.TaskComplete || state == model.TaskFailed || state == model.TaskRejected
-		return ended && (t.SpecVersion == next.SpecVersion || reflect.DeepEqual(t.Spec, next.Spec))
+		return ended && (t.SpecVersion == next.SpecVersion || t.Spec.EqualExceptConstraints(next.Spec))
 	})
 }
 
@@ -80,5 +79,5 @@ func (c *statusBuilder) hasCurrentSpec(t *model.Task) bool {
 	case c.Update.State == model.UpdateNone, isFromRollout(&c.Service, t): // with UpdateNone, no update has begun yet
 		return true
 	}
-	return !differsFromSpec(&c.Service, t)
+	return !c.needsNewSpec(t)
 }

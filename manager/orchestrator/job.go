@@ -3,6 +3,7 @@ package orchestrator
 import (
 	"cmp"
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
@@ -13,7 +14,7 @@ import (
 
 // A job has slots like any service. A finished slot keeps its last task, or is only counted in Service.Finished. A
 // change that would replace tasks begins a new run of the job, in which all slots work again. There is no rollout,
-// because going back would repeat an old run.
+// because going back would repeat an old run. A change of only the constraints continues the run: see KeepsRun.
 //
 // The command `swarmnet service run` is something else: it creates a one-off job (Spec.IsRun), which runonce.go
 // handles.
@@ -122,7 +123,7 @@ func (s *servicePlanner) planJob(slots []*slot) {
 	free := int(cmp.Or(s.Spec.MaxConcurrent, uint32(len(slots))))
 	for _, sl := range slots {
 		for i, t := range sl.tasks {
-			if !isToldToStop(t) && !isOfLatestRun(&s.Service, t) && !s.draft.Full() {
+			if !isToldToStop(t) && (!isOfLatestRun(&s.Service, t) || s.mustRestartElsewhere(t)) && !s.draft.Full() {
 				s.stopTask(t)
 				sl.tasks[i] = s.view.Task(t.ID) // with its new desired state
 			}
@@ -226,4 +227,25 @@ func (c *statusBuilder) countJob() (done bool) {
 		return false
 	}
 	return len(failed) == 0 && !isUpdating(&c.Service)
+}
+
+// KeepsRun reports whether a job continues its run when it gets a spec, although that changes its tasks. It does if
+// only their constraints change. A job that has failed runs again, because other nodes may be the fix.
+func KeepsRun(v *state.State, job model.Service, next model.ServiceSpec) bool {
+	was := job.Spec
+	if !was.Mode.IsJob() || was.Task.SameConstraints(next.Task) || v.Level() < model.DataLevel {
+		return false
+	}
+	samePorts := was.PublishesIngress() == next.PublishesIngress() &&
+		slices.Equal(model.HostPorts(was.Ports), model.HostPorts(next.Ports))
+	if !was.Task.EqualExceptConstraints(next.Task) || !reflect.DeepEqual(was.Networks, next.Networks) || !samePorts {
+		return false
+	}
+	hasFailed := func(t *model.Task) bool {
+		state := t.Status.State
+		ended := state == model.TaskFailed || state == model.TaskRejected
+		return ended && !isToldToStop(t) && isOfLatestRun(&job, t)
+	}
+	return !slices.ContainsFunc(slices.Collect(v.Shared().TasksByService(job.ID)), hasFailed) &&
+		!slices.ContainsFunc(job.Finished, func(f model.FinishedSlots) bool { return f.Failed })
 }

@@ -253,7 +253,7 @@ func (s *servicePlanner) replaceOutdated(sl *slot, outdated []*model.Task) {
 	}
 }
 
-// upToDateKey identifies tasks for which isUpToDate has the same result. All tasks with the same spec version were
+// upToDateKey identifies tasks for which matchesSpec has the same result. All tasks with the same spec version were
 // created alike.
 type upToDateKey struct {
 	version   uint64
@@ -261,7 +261,7 @@ type upToDateKey struct {
 }
 
 // isUpToDate reports whether a task matches the current spec. This is also the case if it was created from an older
-// spec that leads to the same tasks.
+// spec that leads to the same tasks, or differs only in constraints that its node meets.
 func (s *servicePlanner) isUpToDate(t *model.Task) bool {
 	if s.Spec.Mode.IsJob() {
 		return isOfLatestRun(&s.Service, t)
@@ -279,11 +279,11 @@ func (s *servicePlanner) isUpToDate(t *model.Task) bool {
 		matches = s.matchesSpec(t, k.allocated)
 		s.upToDateCache[k] = matches
 	}
-	return matches
+	return matches && !s.isExcludedByUpdate(t) // that depends on the node, so it is not cached
 }
 
-// matchesSpec reports whether the current spec would give the same task as t, which has an older version. If allocated
-// is set, it also compares the task's host ports and endpoints.
+// matchesSpec reports whether the current spec would give the same task as t, which has an older version. It ignores the
+// constraints. If allocated is set, it also compares the task's host ports and endpoints.
 func (s *servicePlanner) matchesSpec(t *model.Task, allocated bool) bool {
 	if differsFromSpec(&s.Service, t) {
 		return false

@@ -147,7 +147,8 @@ func (c *statusBuilder) isUpdated(t *model.Task) bool {
 	case c.Update.Rebalancing():
 		return !t.Displaced
 	}
-	return isFromRollout(&c.Service, t)
+	keptDespiteConstraints := !t.Spec.SameConstraints(c.Spec.Task) && !c.needsNewSpec(t)
+	return isFromRollout(&c.Service, t) || keptDespiteConstraints
 }
 
 // These are the values of ServiceProblem.Failed.

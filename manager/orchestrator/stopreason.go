@@ -30,7 +30,7 @@ func (s *servicePlanner) stopReason(t *model.Task, desired model.DesiredState) s
 		return "rebalanced"
 	case !s.isUpToDate(t) && s.Update.State == model.UpdateRollingBack:
 		return "rolled back"
-	case !s.isUpToDate(t):
+	case !s.isUpToDate(t), s.isExcludedByUpdate(t):
 		return "updated"
 	case s.hasUnplaceableSidecar(t):
 		return "moved for a sidecar"

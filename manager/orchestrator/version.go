@@ -78,15 +78,17 @@ func (s *servicePlanner) hasSlotVersion(sl *slot, t *model.Task) bool {
 // nextVersion returns the spec version for a new task of a slot. An old version is kept only if it differs from the
 // spec in more than its ports, and can still run.
 func (s *servicePlanner) nextVersion(sl *slot) uint64 {
-	if sl.keepsVersionOf != nil && differsFromSpec(&s.Service, sl.keepsVersionOf) && s.canRunAgain(sl.keepsVersionOf) {
+	old := sl.keepsVersionOf
+	if old != nil && (differsFromSpec(&s.Service, old) || s.isExcludedByUpdate(old)) && s.canRunAgain(old) {
 		return sl.keepsVersionOf.SpecVersion
 	}
 	return s.SpecVersion
 }
 
-// differsFromSpec reports whether a task is outdated in more than its ports, which always are those of the service.
+// differsFromSpec reports whether a task is outdated in more than its constraints and its ports, which always are those
+// of the service.
 func differsFromSpec(s *model.Service, t *model.Task) bool {
-	return !reflect.DeepEqual(t.Spec, s.Spec.Task) || !reflect.DeepEqual(t.Networks, s.Spec.Networks)
+	return !t.Spec.EqualExceptConstraints(s.Spec.Task) || !reflect.DeepEqual(t.Networks, s.Spec.Networks)
 }
 
 // canRunAgain reports whether the version of a task still has all that it needs. A user may have removed its network or

@@ -14,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/version"
+	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/manager/volumeplacement"
@@ -559,9 +560,10 @@ func (c *cluster) commands(verb, name string, args map[string][]string, words []
 	switch verb {
 	case "service update":
 		spec, err := c.serviceSpec(v.Spec, args)
-		return []state.Command{state.UpdateService{ID: v.ID, Spec: spec}}, err
+		return []state.Command{state.UpdateService{ID: v.ID, Spec: spec, KeepsRun: orchestrator.KeepsRun(c.s, v, spec)}}, err
 	case "service rollback":
-		return []state.Command{state.RollbackService{ID: v.ID}}, nil
+		keepsRun := v.Previous != nil && orchestrator.KeepsRun(c.s, v, *v.Previous)
+		return []state.Command{state.RollbackService{ID: v.ID, KeepsRun: keepsRun}}, nil
 	case "service rm":
 		return []state.Command{state.RemoveService{ID: v.ID}}, nil
 	}

@@ -168,10 +168,9 @@ func (p *planner) specGroupOf(t *model.Task) *specGroup {
 	}
 	g := &specGroup{load: newLoad(t.Spec.Placement, p.nodes, p.nodeNumbers), matchingNodes: make([]int, 0, len(p.nodes))}
 	p.specGroups[k] = g
-	matches := t.Spec.Placement.Matcher()
-	unconstrained := len(t.Spec.Placement.Constraints)+len(t.Spec.Placement.Platforms) == 0
+	matches := p.matcherFor(t)
 	for i, n := range p.nodes {
-		if unconstrained || matches(*n) {
+		if matches == nil || matches(*n) {
 			g.matchingNodes = append(g.matchingNodes, i)
 		}
 	}

@@ -50,7 +50,7 @@ func (c PutSecret) apply(x *tx) *Rejection {
 	}
 	for _, next := range updates {
 		svc, _ := x.s.Service(next.ID)
-		x.updateSpec(svc, next.Spec)
+		x.updateSpec(svc, next.Spec, model.UpdateRunning)
 	}
 	x.result.ID = string(v.Newest().ID)
 	return nil

@@ -70,8 +70,8 @@ func TestServiceGuards(t *testing.T) {
 
 	spec := web.Spec
 	spec.Replicas = 5
-	s = apply(t, s, UpdateService{web.ID, spec, web.Meta.Updated})
-	refused(t, s, epoch, UpdateService{web.ID, web.Spec, web.Meta.Updated}, FailedPrecondition, "changed meanwhile")
+	s = apply(t, s, UpdateService{ID: web.ID, Spec: spec, Version: web.Meta.Updated})
+	refused(t, s, epoch, UpdateService{ID: web.ID, Spec: web.Spec, Version: web.Meta.Updated}, FailedPrecondition, "changed meanwhile")
 
 	vip := model.VIP{Network: id[model.NetworkID]("net"), Addr: netip.MustParseAddr("10.0.1.5")}
 	web, _ = s.Service(web.ID)
@@ -111,7 +111,7 @@ func TestVersionCountsSpecs(t *testing.T) {
 		web.Spec.Replicas++
 		n.Spec.Name = "renamed"
 		c.Spec.TaskHistory++
-		for _, update := range []Command{UpdateService{web.ID, web.Spec, web.Meta.Updated}, UpdateNode{n.ID, n.Spec, n.Meta.Updated}, UpdateCluster{c.Spec, c.Meta.Updated}} {
+		for _, update := range []Command{UpdateService{ID: web.ID, Spec: web.Spec, Version: web.Meta.Updated}, UpdateNode{n.ID, n.Spec, n.Meta.Updated}, UpdateCluster{c.Spec, c.Meta.Updated}} {
 			if level >= SpecLevel {
 				s = apply(t, s, update)
 			}

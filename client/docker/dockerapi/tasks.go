@@ -144,9 +144,15 @@ func (f filters) matchTask(t model.Task, s model.Service) bool {
 
 // upToDate reports whether no rollout will replace a task. One that was paused before the last change replaces none.
 func upToDate(t model.Task, s model.Service) bool {
-	return !t.Displaced && (t.SpecVersion == s.SpecVersion || t.Member != "" ||
-		!s.Update.Settled() && changedSinceRollout(s) ||
-		reflect.DeepEqual(t.Spec, s.Spec.Task) && reflect.DeepEqual(t.Networks, s.Spec.Networks))
+	switch {
+	case t.Displaced:
+		return false
+	case t.SpecVersion == s.SpecVersion, t.Member != "", !s.Update.Settled() && changedSinceRollout(s):
+		return true
+	}
+	// A rollout that has ended has kept the tasks whose nodes meet its constraints.
+	constraintsHold := s.Update.Settled() || t.Spec.SameConstraints(s.Spec.Task)
+	return constraintsHold && t.Spec.EqualExceptConstraints(s.Spec.Task) && reflect.DeepEqual(t.Networks, s.Spec.Networks)
 }
 
 // markWithheld gives the running tasks that should get no traffic the desired state draining. Proxies read neither a

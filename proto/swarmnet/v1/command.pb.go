@@ -2882,7 +2882,9 @@ type UpdateService struct {
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	Spec  *ServiceSpec           `protobuf:"bytes,2,opt,name=spec,proto3" json:"spec,omitempty"`
 	// Service.meta.updated on which the change is based. 0: no check.
-	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
+	// The job continues its run, although its tasks change.
+	KeepsRun      bool `protobuf:"varint,4,opt,name=keeps_run,json=keepsRun,proto3" json:"keeps_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2936,6 +2938,13 @@ func (x *UpdateService) GetVersion() uint64 {
 		return x.Version
 	}
 	return 0
+}
+
+func (x *UpdateService) GetKeepsRun() bool {
+	if x != nil {
+		return x.KeepsRun
+	}
+	return false
 }
 
 type TakePorts struct {
@@ -3003,7 +3012,9 @@ type RollbackService struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
 	// Reason, if no user requested the rollback.
-	Message       string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
+	// As in UpdateService.
+	KeepsRun      bool `protobuf:"varint,3,opt,name=keeps_run,json=keepsRun,proto3" json:"keeps_run,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3050,6 +3061,13 @@ func (x *RollbackService) GetMessage() string {
 		return x.Message
 	}
 	return ""
+}
+
+func (x *RollbackService) GetKeepsRun() bool {
+	if x != nil {
+		return x.KeepsRun
+	}
+	return false
 }
 
 type AllocateService struct {
@@ -5839,18 +5857,20 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\rFinishSubnets\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12-\n" +
-	"\asubnets\x18\x03 \x03(\v2\x13.swarmnet.v1.PrefixR\asubnets\"g\n" +
+	"\asubnets\x18\x03 \x03(\v2\x13.swarmnet.v1.PrefixR\asubnets\"\x8a\x01\n" +
 	"\rUpdateService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12,\n" +
 	"\x04spec\x18\x02 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"b\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\x12!\n" +
+	"\tkeeps_run\x18\x04 \x01(\bB\x04\x90\xb5\x18\fR\bkeepsRun\"b\n" +
 	"\tTakePorts\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12+\n" +
 	"\x05ports\x18\x02 \x03(\v2\x15.swarmnet.v1.PortSpecR\x05ports\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\";\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"^\n" +
 	"\x0fRollbackService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
-	"\amessage\x18\x02 \x01(\tR\amessage\"\x8e\x01\n" +
+	"\amessage\x18\x02 \x01(\tR\amessage\x12!\n" +
+	"\tkeeps_run\x18\x03 \x01(\bB\x04\x90\xb5\x18\fR\bkeepsRun\"\x8e\x01\n" +
 	"\x0fAllocateService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12$\n" +

@@ -4058,7 +4058,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\x9d\"\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\xf4\"\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -4086,7 +4086,8 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\rCreateService\x12!.swarmnet.v1.CreateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
 	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12K\n" +
 	"\tTakePorts\x12\x1d.swarmnet.v1.TakePortsRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12O\n" +
-	"\vReleaseSlot\x12\x1f.swarmnet.v1.ReleaseSlotRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12p\n" +
+	"\vReleaseSlot\x12\x1f.swarmnet.v1.ReleaseSlotRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
+	"\tListHolds\x12\x1d.swarmnet.v1.ListHoldsRequest\x1a\x1e.swarmnet.v1.ListHoldsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12p\n" +
 	"\x12ListClusterVolumes\x12&.swarmnet.v1.ListClusterVolumesRequest\x1a'.swarmnet.v1.ListClusterVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12^\n" +
 	"\fForgetVolume\x12 .swarmnet.v1.ForgetVolumeRequest\x1a!.swarmnet.v1.ForgetVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12d\n" +
 	"\x0eActivateVolume\x12\".swarmnet.v1.ActivateVolumeRequest\x1a#.swarmnet.v1.ActivateVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
@@ -4215,25 +4216,27 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*Cluster)(nil),                       // 82: swarmnet.v1.Cluster
 	(*Origin)(nil),                        // 83: swarmnet.v1.Origin
 	(*Sandbox)(nil),                       // 84: swarmnet.v1.Sandbox
-	(*ListClusterVolumesRequest)(nil),     // 85: swarmnet.v1.ListClusterVolumesRequest
-	(*ForgetVolumeRequest)(nil),           // 86: swarmnet.v1.ForgetVolumeRequest
-	(*ActivateVolumeRequest)(nil),         // 87: swarmnet.v1.ActivateVolumeRequest
-	(*PlanBindsRequest)(nil),              // 88: swarmnet.v1.PlanBindsRequest
-	(*FindPathsRequest)(nil),              // 89: swarmnet.v1.FindPathsRequest
-	(*ListSecretsRequest)(nil),            // 90: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),              // 91: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),           // 92: swarmnet.v1.RemoveSecretRequest
-	(*NodeDiff)(nil),                      // 93: swarmnet.v1.NodeDiff
-	(*ListClusterVolumesResponse)(nil),    // 94: swarmnet.v1.ListClusterVolumesResponse
-	(*ForgetVolumeResponse)(nil),          // 95: swarmnet.v1.ForgetVolumeResponse
-	(*ActivateVolumeResponse)(nil),        // 96: swarmnet.v1.ActivateVolumeResponse
-	(*PlanBindsResponse)(nil),             // 97: swarmnet.v1.PlanBindsResponse
-	(*FindPathsResponse)(nil),             // 98: swarmnet.v1.FindPathsResponse
-	(*PutSecretResponse)(nil),             // 99: swarmnet.v1.PutSecretResponse
-	(*ListSecretsResponse)(nil),           // 100: swarmnet.v1.ListSecretsResponse
-	(*Secret)(nil),                        // 101: swarmnet.v1.Secret
-	(*RemoveSecretResponse)(nil),          // 102: swarmnet.v1.RemoveSecretResponse
-	(*SetServiceLoginResponse)(nil),       // 103: swarmnet.v1.SetServiceLoginResponse
+	(*ListHoldsRequest)(nil),              // 85: swarmnet.v1.ListHoldsRequest
+	(*ListClusterVolumesRequest)(nil),     // 86: swarmnet.v1.ListClusterVolumesRequest
+	(*ForgetVolumeRequest)(nil),           // 87: swarmnet.v1.ForgetVolumeRequest
+	(*ActivateVolumeRequest)(nil),         // 88: swarmnet.v1.ActivateVolumeRequest
+	(*PlanBindsRequest)(nil),              // 89: swarmnet.v1.PlanBindsRequest
+	(*FindPathsRequest)(nil),              // 90: swarmnet.v1.FindPathsRequest
+	(*ListSecretsRequest)(nil),            // 91: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 92: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 93: swarmnet.v1.RemoveSecretRequest
+	(*NodeDiff)(nil),                      // 94: swarmnet.v1.NodeDiff
+	(*ListHoldsResponse)(nil),             // 95: swarmnet.v1.ListHoldsResponse
+	(*ListClusterVolumesResponse)(nil),    // 96: swarmnet.v1.ListClusterVolumesResponse
+	(*ForgetVolumeResponse)(nil),          // 97: swarmnet.v1.ForgetVolumeResponse
+	(*ActivateVolumeResponse)(nil),        // 98: swarmnet.v1.ActivateVolumeResponse
+	(*PlanBindsResponse)(nil),             // 99: swarmnet.v1.PlanBindsResponse
+	(*FindPathsResponse)(nil),             // 100: swarmnet.v1.FindPathsResponse
+	(*PutSecretResponse)(nil),             // 101: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),           // 102: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                        // 103: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),          // 104: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),       // 105: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	5,   // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
@@ -4331,84 +4334,86 @@ var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	34,  // 92: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
 	35,  // 93: swarmnet.v1.Control.TakePorts:input_type -> swarmnet.v1.TakePortsRequest
 	1,   // 94: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	85,  // 95: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
-	86,  // 96: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
-	87,  // 97: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
-	88,  // 98: swarmnet.v1.Control.PlanBinds:input_type -> swarmnet.v1.PlanBindsRequest
-	89,  // 99: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
-	2,   // 100: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,   // 101: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	36,  // 102: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,   // 103: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	38,  // 104: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,   // 105: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	27,  // 106: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	28,  // 107: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,   // 108: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	30,  // 109: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	31,  // 110: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,   // 111: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	75,  // 112: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	90,  // 113: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	91,  // 114: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	92,  // 115: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	76,  // 116: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	40,  // 117: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
-	43,  // 118: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	45,  // 119: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	47,  // 120: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	49,  // 121: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	82,  // 122: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	82,  // 123: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	9,   // 124: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	11,  // 125: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	12,  // 126: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	14,  // 127: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	17,  // 128: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	62,  // 129: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	62,  // 130: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	62,  // 131: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
-	20,  // 132: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	4,   // 133: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
-	93,  // 134: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	66,  // 135: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	23,  // 136: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	66,  // 137: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	66,  // 138: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	26,  // 139: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	53,  // 140: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	53,  // 141: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	53,  // 142: swarmnet.v1.Control.TakePorts:output_type -> swarmnet.v1.Service
-	53,  // 143: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	94,  // 144: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
-	95,  // 145: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
-	96,  // 146: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
-	97,  // 147: swarmnet.v1.Control.PlanBinds:output_type -> swarmnet.v1.PlanBindsResponse
-	98,  // 148: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
-	3,   // 149: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	53,  // 150: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	37,  // 151: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	53,  // 152: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	53,  // 153: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	39,  // 154: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	70,  // 155: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	29,  // 156: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	70,  // 157: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	70,  // 158: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	70,  // 159: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	32,  // 160: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	99,  // 161: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	100, // 162: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	101, // 163: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	102, // 164: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	103, // 165: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	41,  // 166: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
-	44,  // 167: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	46,  // 168: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	48,  // 169: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	50,  // 170: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	122, // [122:171] is the sub-list for method output_type
-	73,  // [73:122] is the sub-list for method input_type
+	85,  // 95: swarmnet.v1.Control.ListHolds:input_type -> swarmnet.v1.ListHoldsRequest
+	86,  // 96: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
+	87,  // 97: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
+	88,  // 98: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
+	89,  // 99: swarmnet.v1.Control.PlanBinds:input_type -> swarmnet.v1.PlanBindsRequest
+	90,  // 100: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
+	2,   // 101: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 102: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	36,  // 103: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 104: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	38,  // 105: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 106: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	27,  // 107: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	28,  // 108: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 109: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	30,  // 110: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	31,  // 111: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 112: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	75,  // 113: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	91,  // 114: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	92,  // 115: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	93,  // 116: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	76,  // 117: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	40,  // 118: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	43,  // 119: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	45,  // 120: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	47,  // 121: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	49,  // 122: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	82,  // 123: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	82,  // 124: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	9,   // 125: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	11,  // 126: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	12,  // 127: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	14,  // 128: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	17,  // 129: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	62,  // 130: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	62,  // 131: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	62,  // 132: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
+	20,  // 133: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	4,   // 134: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
+	94,  // 135: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	66,  // 136: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	23,  // 137: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	66,  // 138: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	66,  // 139: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	26,  // 140: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	53,  // 141: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	53,  // 142: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	53,  // 143: swarmnet.v1.Control.TakePorts:output_type -> swarmnet.v1.Service
+	53,  // 144: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	95,  // 145: swarmnet.v1.Control.ListHolds:output_type -> swarmnet.v1.ListHoldsResponse
+	96,  // 146: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
+	97,  // 147: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
+	98,  // 148: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
+	99,  // 149: swarmnet.v1.Control.PlanBinds:output_type -> swarmnet.v1.PlanBindsResponse
+	100, // 150: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
+	3,   // 151: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	53,  // 152: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	37,  // 153: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	53,  // 154: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	53,  // 155: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	39,  // 156: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	70,  // 157: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	29,  // 158: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	70,  // 159: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 160: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 161: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	32,  // 162: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	101, // 163: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	102, // 164: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	103, // 165: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	104, // 166: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	105, // 167: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	41,  // 168: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	44,  // 169: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	46,  // 170: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	48,  // 171: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	50,  // 172: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	123, // [123:173] is the sub-list for method output_type
+	73,  // [73:123] is the sub-list for method input_type
 	73,  // [73:73] is the sub-list for extension type_name
 	73,  // [73:73] is the sub-list for extension extendee
 	0,   // [0:73] is the sub-list for field type_name

@@ -41,6 +41,7 @@ const (
 	Control_UpdateService_FullMethodName         = "/swarmnet.v1.Control/UpdateService"
 	Control_TakePorts_FullMethodName             = "/swarmnet.v1.Control/TakePorts"
 	Control_ReleaseSlot_FullMethodName           = "/swarmnet.v1.Control/ReleaseSlot"
+	Control_ListHolds_FullMethodName             = "/swarmnet.v1.Control/ListHolds"
 	Control_ListClusterVolumes_FullMethodName    = "/swarmnet.v1.Control/ListClusterVolumes"
 	Control_ForgetVolume_FullMethodName          = "/swarmnet.v1.Control/ForgetVolume"
 	Control_ActivateVolume_FullMethodName        = "/swarmnet.v1.Control/ActivateVolume"
@@ -162,6 +163,8 @@ type ControlClient interface {
 	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there. Slots
 	// that share its volumes go with it. The warnings of the status name them.
 	ReleaseSlot(ctx context.Context, in *ReleaseSlotRequest, opts ...grpc.CallOption) (*Service, error)
+	// ListHolds returns the mounts whose data keeps slots on their nodes.
+	ListHolds(ctx context.Context, in *ListHoldsRequest, opts ...grpc.CallOption) (*ListHoldsResponse, error)
 	// ListClusterVolumes returns the volumes of all nodes.
 	ListClusterVolumes(ctx context.Context, in *ListClusterVolumesRequest, opts ...grpc.CallOption) (*ListClusterVolumesResponse, error)
 	// ForgetVolume gives up data that is missing on its node, or whose node was removed. Tasks then start without it.
@@ -452,6 +455,16 @@ func (c *controlClient) ReleaseSlot(ctx context.Context, in *ReleaseSlotRequest,
 	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
 	out := new(Service)
 	err := c.cc.Invoke(ctx, Control_ReleaseSlot_FullMethodName, in, out, cOpts...)
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+func (c *controlClient) ListHolds(ctx context.Context, in *ListHoldsRequest, opts ...grpc.CallOption) (*ListHoldsResponse, error) {
+	cOpts := append([]grpc.CallOption{grpc.StaticMethod()}, opts...)
+	out := new(ListHoldsResponse)
+	err := c.cc.Invoke(ctx, Control_ListHolds_FullMethodName, in, out, cOpts...)
 	if err != nil {
 		return nil, err
 	}
@@ -841,6 +854,8 @@ type ControlServer interface {
 	// ReleaseSlot lets a slot that waits for its node start elsewhere, without the data that it has there. Slots
 	// that share its volumes go with it. The warnings of the status name them.
 	ReleaseSlot(context.Context, *ReleaseSlotRequest) (*Service, error)
+	// ListHolds returns the mounts whose data keeps slots on their nodes.
+	ListHolds(context.Context, *ListHoldsRequest) (*ListHoldsResponse, error)
 	// ListClusterVolumes returns the volumes of all nodes.
 	ListClusterVolumes(context.Context, *ListClusterVolumesRequest) (*ListClusterVolumesResponse, error)
 	// ForgetVolume gives up data that is missing on its node, or whose node was removed. Tasks then start without it.
@@ -982,6 +997,9 @@ func (UnimplementedControlServer) TakePorts(context.Context, *TakePortsRequest) 
 }
 func (UnimplementedControlServer) ReleaseSlot(context.Context, *ReleaseSlotRequest) (*Service, error) {
 	return nil, status.Error(codes.Unimplemented, "method ReleaseSlot not implemented")
+}
+func (UnimplementedControlServer) ListHolds(context.Context, *ListHoldsRequest) (*ListHoldsResponse, error) {
+	return nil, status.Error(codes.Unimplemented, "method ListHolds not implemented")
 }
 func (UnimplementedControlServer) ListClusterVolumes(context.Context, *ListClusterVolumesRequest) (*ListClusterVolumesResponse, error) {
 	return nil, status.Error(codes.Unimplemented, "method ListClusterVolumes not implemented")
@@ -1477,6 +1495,24 @@ func _Control_ReleaseSlot_Handler(srv interface{}, ctx context.Context, dec func
 	}
 	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
 		return srv.(ControlServer).ReleaseSlot(ctx, req.(*ReleaseSlotRequest))
+	}
+	return interceptor(ctx, in, info, handler)
+}
+
+func _Control_ListHolds_Handler(srv interface{}, ctx context.Context, dec func(interface{}) error, interceptor grpc.UnaryServerInterceptor) (interface{}, error) {
+	in := new(ListHoldsRequest)
+	if err := dec(in); err != nil {
+		return nil, err
+	}
+	if interceptor == nil {
+		return srv.(ControlServer).ListHolds(ctx, in)
+	}
+	info := &grpc.UnaryServerInfo{
+		Server:     srv,
+		FullMethod: Control_ListHolds_FullMethodName,
+	}
+	handler := func(ctx context.Context, req interface{}) (interface{}, error) {
+		return srv.(ControlServer).ListHolds(ctx, req.(*ListHoldsRequest))
 	}
 	return interceptor(ctx, in, info, handler)
 }
@@ -2036,6 +2072,10 @@ var Control_ServiceDesc = grpc.ServiceDesc{
 		{
 			MethodName: "ReleaseSlot",
 			Handler:    _Control_ReleaseSlot_Handler,
+		},
+		{
+			MethodName: "ListHolds",
+			Handler:    _Control_ListHolds_Handler,
 		},
 		{
 			MethodName: "ListClusterVolumes",

@@ -1686,6 +1686,7 @@ type Question struct {
 	//	*Question_Capture
 	//	*Question_Checkup
 	//	*Question_VolumeSizes
+	//	*Question_DockerVolumes
 	//	*Question_CallBack
 	//	*Question_Images
 	//	*Question_KeepImage
@@ -1840,6 +1841,15 @@ func (x *Question) GetVolumeSizes() *VolumeNames {
 	return nil
 }
 
+func (x *Question) GetDockerVolumes() *VolumeNames {
+	if x != nil {
+		if x, ok := x.What.(*Question_DockerVolumes); ok {
+			return x.DockerVolumes
+		}
+	}
+	return nil
+}
+
 func (x *Question) GetCallBack() *CallBackQuestion {
 	if x != nil {
 		if x, ok := x.What.(*Question_CallBack); ok {
@@ -1953,6 +1963,11 @@ type Question_VolumeSizes struct {
 	VolumeSizes *VolumeNames `protobuf:"bytes,14,opt,name=volume_sizes,json=volumeSizes,proto3,oneof"`
 }
 
+type Question_DockerVolumes struct {
+	// Asks which of some volumes have files only in Docker's store on the host.
+	DockerVolumes *VolumeNames `protobuf:"bytes,71,opt,name=docker_volumes,json=dockerVolumes,proto3,oneof"`
+}
+
 type Question_CallBack struct {
 	// Requests a connection to the node's API. The answer is empty.
 	CallBack *CallBackQuestion `protobuf:"bytes,15,opt,name=call_back,json=callBack,proto3,oneof"`
@@ -2005,6 +2020,8 @@ func (*Question_Checkup) isQuestion_What() {}
 
 func (*Question_VolumeSizes) isQuestion_What() {}
 
+func (*Question_DockerVolumes) isQuestion_What() {}
+
 func (*Question_CallBack) isQuestion_What() {}
 
 func (*Question_Images) isQuestion_What() {}
@@ -2016,6 +2033,52 @@ func (*Question_Paths) isQuestion_What() {}
 func (*Question_Binds) isQuestion_What() {}
 
 func (*Question_Usage) isQuestion_What() {}
+
+// DockerVolumes has the volumes that have files in Docker's store on a host, and none in swarmnet.
+type DockerVolumes struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Directory of Docker's volume, by name.
+	Dirs          map[string]string `protobuf:"bytes,1,rep,name=dirs,proto3" json:"dirs,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DockerVolumes) Reset() {
+	*x = DockerVolumes{}
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DockerVolumes) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DockerVolumes) ProtoMessage() {}
+
+func (x *DockerVolumes) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DockerVolumes.ProtoReflect.Descriptor instead.
+func (*DockerVolumes) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *DockerVolumes) GetDirs() map[string]string {
+	if x != nil {
+		return x.Dirs
+	}
+	return nil
+}
 
 type DriftQuestion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -2029,7 +2092,7 @@ type DriftQuestion struct {
 
 func (x *DriftQuestion) Reset() {
 	*x = DriftQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2041,7 +2104,7 @@ func (x *DriftQuestion) String() string {
 func (*DriftQuestion) ProtoMessage() {}
 
 func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2054,7 +2117,7 @@ func (x *DriftQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DriftQuestion.ProtoReflect.Descriptor instead.
 func (*DriftQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *DriftQuestion) GetWait() bool {
@@ -2083,7 +2146,7 @@ type AskRequest struct {
 
 func (x *AskRequest) Reset() {
 	*x = AskRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2095,7 +2158,7 @@ func (x *AskRequest) String() string {
 func (*AskRequest) ProtoMessage() {}
 
 func (x *AskRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2108,7 +2171,7 @@ func (x *AskRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskRequest.ProtoReflect.Descriptor instead.
 func (*AskRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *AskRequest) GetNode() string {
@@ -2149,7 +2212,7 @@ type LogsQuestion struct {
 
 func (x *LogsQuestion) Reset() {
 	*x = LogsQuestion{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2161,7 +2224,7 @@ func (x *LogsQuestion) String() string {
 func (*LogsQuestion) ProtoMessage() {}
 
 func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2174,7 +2237,7 @@ func (x *LogsQuestion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsQuestion.ProtoReflect.Descriptor instead.
 func (*LogsQuestion) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *LogsQuestion) GetTask() string {
@@ -2243,7 +2306,7 @@ type LogsAnswer struct {
 
 func (x *LogsAnswer) Reset() {
 	*x = LogsAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2255,7 +2318,7 @@ func (x *LogsAnswer) String() string {
 func (*LogsAnswer) ProtoMessage() {}
 
 func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2268,7 +2331,7 @@ func (x *LogsAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LogsAnswer.ProtoReflect.Descriptor instead.
 func (*LogsAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *LogsAnswer) GetLines() []*LogChunk {
@@ -2317,6 +2380,7 @@ type Answer struct {
 	//	*Answer_Capture
 	//	*Answer_Checkup
 	//	*Answer_VolumeSizes
+	//	*Answer_DockerVolumes
 	//	*Answer_Images
 	//	*Answer_Paths
 	//	*Answer_Binds
@@ -2328,7 +2392,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2340,7 +2404,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2353,7 +2417,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *Answer) GetId() uint64 {
@@ -2478,6 +2542,15 @@ func (x *Answer) GetVolumeSizes() *VolumeSizes {
 	return nil
 }
 
+func (x *Answer) GetDockerVolumes() *DockerVolumes {
+	if x != nil {
+		if x, ok := x.What.(*Answer_DockerVolumes); ok {
+			return x.DockerVolumes
+		}
+	}
+	return nil
+}
+
 func (x *Answer) GetImages() *ImageCopies {
 	if x != nil {
 		if x, ok := x.What.(*Answer_Images); ok {
@@ -2568,6 +2641,10 @@ type Answer_VolumeSizes struct {
 	VolumeSizes *VolumeSizes `protobuf:"bytes,14,opt,name=volume_sizes,json=volumeSizes,proto3,oneof"`
 }
 
+type Answer_DockerVolumes struct {
+	DockerVolumes *DockerVolumes `protobuf:"bytes,71,opt,name=docker_volumes,json=dockerVolumes,proto3,oneof"`
+}
+
 type Answer_Images struct {
 	Images *ImageCopies `protobuf:"bytes,17,opt,name=images,proto3,oneof"`
 }
@@ -2608,6 +2685,8 @@ func (*Answer_Checkup) isAnswer_What() {}
 
 func (*Answer_VolumeSizes) isAnswer_What() {}
 
+func (*Answer_DockerVolumes) isAnswer_What() {}
+
 func (*Answer_Images) isAnswer_What() {}
 
 func (*Answer_Paths) isAnswer_What() {}
@@ -2638,7 +2717,7 @@ type ProbeRequest struct {
 
 func (x *ProbeRequest) Reset() {
 	*x = ProbeRequest{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2650,7 +2729,7 @@ func (x *ProbeRequest) String() string {
 func (*ProbeRequest) ProtoMessage() {}
 
 func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2663,7 +2742,7 @@ func (x *ProbeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeRequest.ProtoReflect.Descriptor instead.
 func (*ProbeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *ProbeRequest) GetFrom() string {
@@ -2730,7 +2809,7 @@ type ProbeAnswer struct {
 
 func (x *ProbeAnswer) Reset() {
 	*x = ProbeAnswer{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2742,7 +2821,7 @@ func (x *ProbeAnswer) String() string {
 func (*ProbeAnswer) ProtoMessage() {}
 
 func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2755,7 +2834,7 @@ func (x *ProbeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbeAnswer.ProtoReflect.Descriptor instead.
 func (*ProbeAnswer) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ProbeAnswer) GetPorts() []*ProbedPort {
@@ -2802,7 +2881,7 @@ type ProbedAddress struct {
 
 func (x *ProbedAddress) Reset() {
 	*x = ProbedAddress{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2814,7 +2893,7 @@ func (x *ProbedAddress) String() string {
 func (*ProbedAddress) ProtoMessage() {}
 
 func (x *ProbedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2827,7 +2906,7 @@ func (x *ProbedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedAddress.ProtoReflect.Descriptor instead.
 func (*ProbedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *ProbedAddress) GetIp() []byte {
@@ -2873,7 +2952,7 @@ type ProbedPort struct {
 
 func (x *ProbedPort) Reset() {
 	*x = ProbedPort{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2885,7 +2964,7 @@ func (x *ProbedPort) String() string {
 func (*ProbedPort) ProtoMessage() {}
 
 func (x *ProbedPort) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2898,7 +2977,7 @@ func (x *ProbedPort) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProbedPort.ProtoReflect.Descriptor instead.
 func (*ProbedPort) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *ProbedPort) GetNumber() uint32 {
@@ -2943,7 +3022,7 @@ type FirewallBlock struct {
 
 func (x *FirewallBlock) Reset() {
 	*x = FirewallBlock{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2955,7 +3034,7 @@ func (x *FirewallBlock) String() string {
 func (*FirewallBlock) ProtoMessage() {}
 
 func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2968,7 +3047,7 @@ func (x *FirewallBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FirewallBlock.ProtoReflect.Descriptor instead.
 func (*FirewallBlock) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *FirewallBlock) GetCause() string {
@@ -3006,7 +3085,7 @@ type Welcome struct {
 
 func (x *Welcome) Reset() {
 	*x = Welcome{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3018,7 +3097,7 @@ func (x *Welcome) String() string {
 func (*Welcome) ProtoMessage() {}
 
 func (x *Welcome) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3031,7 +3110,7 @@ func (x *Welcome) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Welcome.ProtoReflect.Descriptor instead.
 func (*Welcome) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *Welcome) GetEpoch() uint64 {
@@ -3065,7 +3144,7 @@ type StatusesCommitted struct {
 
 func (x *StatusesCommitted) Reset() {
 	*x = StatusesCommitted{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3077,7 +3156,7 @@ func (x *StatusesCommitted) String() string {
 func (*StatusesCommitted) ProtoMessage() {}
 
 func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3090,7 +3169,7 @@ func (x *StatusesCommitted) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusesCommitted.ProtoReflect.Descriptor instead.
 func (*StatusesCommitted) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *StatusesCommitted) GetCount() uint64 {
@@ -3124,7 +3203,7 @@ type Assignments struct {
 
 func (x *Assignments) Reset() {
 	*x = Assignments{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3136,7 +3215,7 @@ func (x *Assignments) String() string {
 func (*Assignments) ProtoMessage() {}
 
 func (x *Assignments) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3149,7 +3228,7 @@ func (x *Assignments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignments.ProtoReflect.Descriptor instead.
 func (*Assignments) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *Assignments) GetRevision() uint64 {
@@ -3246,7 +3325,7 @@ type AssignmentDelta struct {
 
 func (x *AssignmentDelta) Reset() {
 	*x = AssignmentDelta{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3258,7 +3337,7 @@ func (x *AssignmentDelta) String() string {
 func (*AssignmentDelta) ProtoMessage() {}
 
 func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3271,7 +3350,7 @@ func (x *AssignmentDelta) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentDelta.ProtoReflect.Descriptor instead.
 func (*AssignmentDelta) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *AssignmentDelta) GetFrom() uint64 {
@@ -3340,7 +3419,7 @@ type TaskIDs struct {
 
 func (x *TaskIDs) Reset() {
 	*x = TaskIDs{}
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3352,7 +3431,7 @@ func (x *TaskIDs) String() string {
 func (*TaskIDs) ProtoMessage() {}
 
 func (x *TaskIDs) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_dispatcher_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3365,7 +3444,7 @@ func (x *TaskIDs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskIDs.ProtoReflect.Descriptor instead.
 func (*TaskIDs) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_dispatcher_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TaskIDs) GetIds() []string {
@@ -3498,7 +3577,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\vwatch_binds\x18\b \x01(\v2\x17.swarmnet.v1.WatchBindsH\x00R\n" +
 	"watchBinds\x12-\n" +
 	"\x12confirmed_revision\x18\a \x01(\x04R\x11confirmedRevisionB\t\n" +
-	"\amessage\"\x9b\a\n" +
+	"\amessage\"\xde\a\n" +
 	"\bQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x04diff\x18\x02 \x01(\bH\x00R\x04diff\x12/\n" +
@@ -3513,7 +3592,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05flows\x18\v \x01(\v2\x1a.swarmnet.v1.FlowsQuestionH\x00R\x05flows\x128\n" +
 	"\acapture\x18\f \x01(\v2\x1c.swarmnet.v1.CaptureQuestionH\x00R\acapture\x128\n" +
 	"\acheckup\x18\r \x01(\v2\x1c.swarmnet.v1.CheckupQuestionH\x00R\acheckup\x12=\n" +
-	"\fvolume_sizes\x18\x0e \x01(\v2\x18.swarmnet.v1.VolumeNamesH\x00R\vvolumeSizes\x12<\n" +
+	"\fvolume_sizes\x18\x0e \x01(\v2\x18.swarmnet.v1.VolumeNamesH\x00R\vvolumeSizes\x12A\n" +
+	"\x0edocker_volumes\x18G \x01(\v2\x18.swarmnet.v1.VolumeNamesH\x00R\rdockerVolumes\x12<\n" +
 	"\tcall_back\x18\x0f \x01(\v2\x1d.swarmnet.v1.CallBackQuestionH\x00R\bcallBack\x125\n" +
 	"\x06images\x18\x11 \x01(\v2\x1b.swarmnet.v1.ImagesQuestionH\x00R\x06images\x12?\n" +
 	"\n" +
@@ -3521,7 +3601,12 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05paths\x18\x10 \x01(\v2\x1d.swarmnet.v1.FindPathsRequestH\x00R\x05paths\x12/\n" +
 	"\x05binds\x18\x13 \x01(\v2\x17.swarmnet.v1.WatchBindsH\x00R\x05binds\x125\n" +
 	"\x05usage\x18F \x01(\v2\x1d.swarmnet.v1.ListUsageRequestH\x00R\x05usageB\x06\n" +
-	"\x04what\"W\n" +
+	"\x04what\"\x82\x01\n" +
+	"\rDockerVolumes\x128\n" +
+	"\x04dirs\x18\x01 \x03(\v2$.swarmnet.v1.DockerVolumes.DirsEntryR\x04dirs\x1a7\n" +
+	"\tDirsEntry\x12\x10\n" +
+	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"W\n" +
 	"\rDriftQuestion\x12\x12\n" +
 	"\x04wait\x18\x01 \x01(\bR\x04wait\x122\n" +
 	"\x06newest\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x06newest\"S\n" +
@@ -3542,7 +3627,7 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05lines\x18\x01 \x03(\v2\x15.swarmnet.v1.LogChunkR\x05lines\x120\n" +
 	"\x05since\x18\x02 \x01(\v2\x1a.google.protobuf.TimestampR\x05since\x12\x12\n" +
 	"\x04skip\x18\x03 \x01(\rR\x04skip\x12\x12\n" +
-	"\x04more\x18\x04 \x01(\bR\x04more\"\xa7\x06\n" +
+	"\x04more\x18\x04 \x01(\bR\x04more\"\xec\x06\n" +
 	"\x06Answer\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12+\n" +
 	"\x04diff\x18\x02 \x01(\v2\x15.swarmnet.v1.NodeDiffH\x00R\x04diff\x12\x16\n" +
@@ -3558,7 +3643,8 @@ const file_swarmnet_v1_dispatcher_proto_rawDesc = "" +
 	"\x05flows\x18\v \x01(\v2\x18.swarmnet.v1.FlowsAnswerH\x00R\x05flows\x126\n" +
 	"\acapture\x18\f \x01(\v2\x1a.swarmnet.v1.CaptureAnswerH\x00R\acapture\x120\n" +
 	"\acheckup\x18\r \x01(\v2\x14.swarmnet.v1.CheckupH\x00R\acheckup\x12=\n" +
-	"\fvolume_sizes\x18\x0e \x01(\v2\x18.swarmnet.v1.VolumeSizesH\x00R\vvolumeSizes\x122\n" +
+	"\fvolume_sizes\x18\x0e \x01(\v2\x18.swarmnet.v1.VolumeSizesH\x00R\vvolumeSizes\x12C\n" +
+	"\x0edocker_volumes\x18G \x01(\v2\x1a.swarmnet.v1.DockerVolumesH\x00R\rdockerVolumes\x122\n" +
 	"\x06images\x18\x11 \x01(\v2\x18.swarmnet.v1.ImageCopiesH\x00R\x06images\x12.\n" +
 	"\x05paths\x18\x10 \x01(\v2\x16.swarmnet.v1.NodePathsH\x00R\x05paths\x120\n" +
 	"\x05binds\x18\x13 \x01(\v2\x18.swarmnet.v1.BindReportsH\x00R\x05binds\x12.\n" +
@@ -3647,7 +3733,7 @@ func file_swarmnet_v1_dispatcher_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_dispatcher_proto_rawDescData
 }
 
-var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 47)
+var file_swarmnet_v1_dispatcher_proto_msgTypes = make([]protoimpl.MessageInfo, 49)
 var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*VolumeNeedsResponse)(nil),   // 0: swarmnet.v1.VolumeNeedsResponse
 	(*VolumeReports)(nil),         // 1: swarmnet.v1.VolumeReports
@@ -3675,182 +3761,187 @@ var file_swarmnet_v1_dispatcher_proto_goTypes = []any{
 	(*Applied)(nil),               // 23: swarmnet.v1.Applied
 	(*ManagerMessage)(nil),        // 24: swarmnet.v1.ManagerMessage
 	(*Question)(nil),              // 25: swarmnet.v1.Question
-	(*DriftQuestion)(nil),         // 26: swarmnet.v1.DriftQuestion
-	(*AskRequest)(nil),            // 27: swarmnet.v1.AskRequest
-	(*LogsQuestion)(nil),          // 28: swarmnet.v1.LogsQuestion
-	(*LogsAnswer)(nil),            // 29: swarmnet.v1.LogsAnswer
-	(*Answer)(nil),                // 30: swarmnet.v1.Answer
-	(*ProbeRequest)(nil),          // 31: swarmnet.v1.ProbeRequest
-	(*ProbeAnswer)(nil),           // 32: swarmnet.v1.ProbeAnswer
-	(*ProbedAddress)(nil),         // 33: swarmnet.v1.ProbedAddress
-	(*ProbedPort)(nil),            // 34: swarmnet.v1.ProbedPort
-	(*FirewallBlock)(nil),         // 35: swarmnet.v1.FirewallBlock
-	(*Welcome)(nil),               // 36: swarmnet.v1.Welcome
-	(*StatusesCommitted)(nil),     // 37: swarmnet.v1.StatusesCommitted
-	(*Assignments)(nil),           // 38: swarmnet.v1.Assignments
-	(*AssignmentDelta)(nil),       // 39: swarmnet.v1.AssignmentDelta
-	(*TaskIDs)(nil),               // 40: swarmnet.v1.TaskIDs
-	nil,                           // 41: swarmnet.v1.VolumeNeedsResponse.ServicesEntry
-	nil,                           // 42: swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
-	nil,                           // 43: swarmnet.v1.VolumeNeedsResponse.CurrentOnEntry
-	nil,                           // 44: swarmnet.v1.VolumeNeedsResponse.KeptOnEntry
-	nil,                           // 45: swarmnet.v1.WatchBinds.PathsEntry
-	nil,                           // 46: swarmnet.v1.VolumeSizes.SizesEntry
-	(*VolumeReport)(nil),          // 47: swarmnet.v1.VolumeReport
-	(*VolumeCopy)(nil),            // 48: swarmnet.v1.VolumeCopy
-	(*BindReport)(nil),            // 49: swarmnet.v1.BindReport
-	(*AddressUse)(nil),            // 50: swarmnet.v1.AddressUse
-	(*NetworkAttachment)(nil),     // 51: swarmnet.v1.NetworkAttachment
-	(*Network)(nil),               // 52: swarmnet.v1.Network
-	(*Endpoint)(nil),              // 53: swarmnet.v1.Endpoint
-	(*FloatingReport)(nil),        // 54: swarmnet.v1.FloatingReport
-	(*NodeDescription)(nil),       // 55: swarmnet.v1.NodeDescription
-	(*TaskStatus)(nil),            // 56: swarmnet.v1.TaskStatus
-	(*DegradedPort)(nil),          // 57: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 58: swarmnet.v1.PartFailure
-	(*PeerPath)(nil),              // 59: swarmnet.v1.PeerPath
-	(*SwitchReport)(nil),          // 60: swarmnet.v1.SwitchReport
-	(*TraceRequest)(nil),          // 61: swarmnet.v1.TraceRequest
-	(*FloatingSpec)(nil),          // 62: swarmnet.v1.FloatingSpec
-	(*FlowsQuestion)(nil),         // 63: swarmnet.v1.FlowsQuestion
-	(*CaptureQuestion)(nil),       // 64: swarmnet.v1.CaptureQuestion
-	(*CheckupQuestion)(nil),       // 65: swarmnet.v1.CheckupQuestion
-	(*VolumeNames)(nil),           // 66: swarmnet.v1.VolumeNames
-	(*CallBackQuestion)(nil),      // 67: swarmnet.v1.CallBackQuestion
-	(*ImagesQuestion)(nil),        // 68: swarmnet.v1.ImagesQuestion
-	(*KeepImageQuestion)(nil),     // 69: swarmnet.v1.KeepImageQuestion
-	(*FindPathsRequest)(nil),      // 70: swarmnet.v1.FindPathsRequest
-	(*ListUsageRequest)(nil),      // 71: swarmnet.v1.ListUsageRequest
-	(*timestamppb.Timestamp)(nil), // 72: google.protobuf.Timestamp
-	(*LogChunk)(nil),              // 73: swarmnet.v1.LogChunk
-	(*NodeDiff)(nil),              // 74: swarmnet.v1.NodeDiff
-	(*TraceResult)(nil),           // 75: swarmnet.v1.TraceResult
-	(*NodeDrift)(nil),             // 76: swarmnet.v1.NodeDrift
-	(*FlowsAnswer)(nil),           // 77: swarmnet.v1.FlowsAnswer
-	(*CaptureAnswer)(nil),         // 78: swarmnet.v1.CaptureAnswer
-	(*Checkup)(nil),               // 79: swarmnet.v1.Checkup
-	(*ImageCopies)(nil),           // 80: swarmnet.v1.ImageCopies
-	(*NodePaths)(nil),             // 81: swarmnet.v1.NodePaths
-	(*NodeUsage)(nil),             // 82: swarmnet.v1.NodeUsage
-	(*durationpb.Duration)(nil),   // 83: google.protobuf.Duration
-	(*ClusterView)(nil),           // 84: swarmnet.v1.ClusterView
-	(*Node)(nil),                  // 85: swarmnet.v1.Node
-	(*Service)(nil),               // 86: swarmnet.v1.Service
-	(*PeerEndpoint)(nil),          // 87: swarmnet.v1.PeerEndpoint
-	(*Task)(nil),                  // 88: swarmnet.v1.Task
-	(*Secret)(nil),                // 89: swarmnet.v1.Secret
+	(*DockerVolumes)(nil),         // 26: swarmnet.v1.DockerVolumes
+	(*DriftQuestion)(nil),         // 27: swarmnet.v1.DriftQuestion
+	(*AskRequest)(nil),            // 28: swarmnet.v1.AskRequest
+	(*LogsQuestion)(nil),          // 29: swarmnet.v1.LogsQuestion
+	(*LogsAnswer)(nil),            // 30: swarmnet.v1.LogsAnswer
+	(*Answer)(nil),                // 31: swarmnet.v1.Answer
+	(*ProbeRequest)(nil),          // 32: swarmnet.v1.ProbeRequest
+	(*ProbeAnswer)(nil),           // 33: swarmnet.v1.ProbeAnswer
+	(*ProbedAddress)(nil),         // 34: swarmnet.v1.ProbedAddress
+	(*ProbedPort)(nil),            // 35: swarmnet.v1.ProbedPort
+	(*FirewallBlock)(nil),         // 36: swarmnet.v1.FirewallBlock
+	(*Welcome)(nil),               // 37: swarmnet.v1.Welcome
+	(*StatusesCommitted)(nil),     // 38: swarmnet.v1.StatusesCommitted
+	(*Assignments)(nil),           // 39: swarmnet.v1.Assignments
+	(*AssignmentDelta)(nil),       // 40: swarmnet.v1.AssignmentDelta
+	(*TaskIDs)(nil),               // 41: swarmnet.v1.TaskIDs
+	nil,                           // 42: swarmnet.v1.VolumeNeedsResponse.ServicesEntry
+	nil,                           // 43: swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
+	nil,                           // 44: swarmnet.v1.VolumeNeedsResponse.CurrentOnEntry
+	nil,                           // 45: swarmnet.v1.VolumeNeedsResponse.KeptOnEntry
+	nil,                           // 46: swarmnet.v1.WatchBinds.PathsEntry
+	nil,                           // 47: swarmnet.v1.VolumeSizes.SizesEntry
+	nil,                           // 48: swarmnet.v1.DockerVolumes.DirsEntry
+	(*VolumeReport)(nil),          // 49: swarmnet.v1.VolumeReport
+	(*VolumeCopy)(nil),            // 50: swarmnet.v1.VolumeCopy
+	(*BindReport)(nil),            // 51: swarmnet.v1.BindReport
+	(*AddressUse)(nil),            // 52: swarmnet.v1.AddressUse
+	(*NetworkAttachment)(nil),     // 53: swarmnet.v1.NetworkAttachment
+	(*Network)(nil),               // 54: swarmnet.v1.Network
+	(*Endpoint)(nil),              // 55: swarmnet.v1.Endpoint
+	(*FloatingReport)(nil),        // 56: swarmnet.v1.FloatingReport
+	(*NodeDescription)(nil),       // 57: swarmnet.v1.NodeDescription
+	(*TaskStatus)(nil),            // 58: swarmnet.v1.TaskStatus
+	(*DegradedPort)(nil),          // 59: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 60: swarmnet.v1.PartFailure
+	(*PeerPath)(nil),              // 61: swarmnet.v1.PeerPath
+	(*SwitchReport)(nil),          // 62: swarmnet.v1.SwitchReport
+	(*TraceRequest)(nil),          // 63: swarmnet.v1.TraceRequest
+	(*FloatingSpec)(nil),          // 64: swarmnet.v1.FloatingSpec
+	(*FlowsQuestion)(nil),         // 65: swarmnet.v1.FlowsQuestion
+	(*CaptureQuestion)(nil),       // 66: swarmnet.v1.CaptureQuestion
+	(*CheckupQuestion)(nil),       // 67: swarmnet.v1.CheckupQuestion
+	(*VolumeNames)(nil),           // 68: swarmnet.v1.VolumeNames
+	(*CallBackQuestion)(nil),      // 69: swarmnet.v1.CallBackQuestion
+	(*ImagesQuestion)(nil),        // 70: swarmnet.v1.ImagesQuestion
+	(*KeepImageQuestion)(nil),     // 71: swarmnet.v1.KeepImageQuestion
+	(*FindPathsRequest)(nil),      // 72: swarmnet.v1.FindPathsRequest
+	(*ListUsageRequest)(nil),      // 73: swarmnet.v1.ListUsageRequest
+	(*timestamppb.Timestamp)(nil), // 74: google.protobuf.Timestamp
+	(*LogChunk)(nil),              // 75: swarmnet.v1.LogChunk
+	(*NodeDiff)(nil),              // 76: swarmnet.v1.NodeDiff
+	(*TraceResult)(nil),           // 77: swarmnet.v1.TraceResult
+	(*NodeDrift)(nil),             // 78: swarmnet.v1.NodeDrift
+	(*FlowsAnswer)(nil),           // 79: swarmnet.v1.FlowsAnswer
+	(*CaptureAnswer)(nil),         // 80: swarmnet.v1.CaptureAnswer
+	(*Checkup)(nil),               // 81: swarmnet.v1.Checkup
+	(*ImageCopies)(nil),           // 82: swarmnet.v1.ImageCopies
+	(*NodePaths)(nil),             // 83: swarmnet.v1.NodePaths
+	(*NodeUsage)(nil),             // 84: swarmnet.v1.NodeUsage
+	(*durationpb.Duration)(nil),   // 85: google.protobuf.Duration
+	(*ClusterView)(nil),           // 86: swarmnet.v1.ClusterView
+	(*Node)(nil),                  // 87: swarmnet.v1.Node
+	(*Service)(nil),               // 88: swarmnet.v1.Service
+	(*PeerEndpoint)(nil),          // 89: swarmnet.v1.PeerEndpoint
+	(*Task)(nil),                  // 90: swarmnet.v1.Task
+	(*Secret)(nil),                // 91: swarmnet.v1.Secret
 }
 var file_swarmnet_v1_dispatcher_proto_depIdxs = []int32{
-	41, // 0: swarmnet.v1.VolumeNeedsResponse.services:type_name -> swarmnet.v1.VolumeNeedsResponse.ServicesEntry
-	42, // 1: swarmnet.v1.VolumeNeedsResponse.generations:type_name -> swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
-	43, // 2: swarmnet.v1.VolumeNeedsResponse.current_on:type_name -> swarmnet.v1.VolumeNeedsResponse.CurrentOnEntry
-	44, // 3: swarmnet.v1.VolumeNeedsResponse.kept_on:type_name -> swarmnet.v1.VolumeNeedsResponse.KeptOnEntry
-	47, // 4: swarmnet.v1.VolumeReports.reports:type_name -> swarmnet.v1.VolumeReport
-	48, // 5: swarmnet.v1.VolumeRecords.copies:type_name -> swarmnet.v1.VolumeCopy
-	49, // 6: swarmnet.v1.BindReports.reports:type_name -> swarmnet.v1.BindReport
-	45, // 7: swarmnet.v1.WatchBinds.paths:type_name -> swarmnet.v1.WatchBinds.PathsEntry
-	46, // 8: swarmnet.v1.VolumeSizes.sizes:type_name -> swarmnet.v1.VolumeSizes.SizesEntry
-	50, // 9: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
-	51, // 10: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	52, // 11: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
-	53, // 12: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
+	42, // 0: swarmnet.v1.VolumeNeedsResponse.services:type_name -> swarmnet.v1.VolumeNeedsResponse.ServicesEntry
+	43, // 1: swarmnet.v1.VolumeNeedsResponse.generations:type_name -> swarmnet.v1.VolumeNeedsResponse.GenerationsEntry
+	44, // 2: swarmnet.v1.VolumeNeedsResponse.current_on:type_name -> swarmnet.v1.VolumeNeedsResponse.CurrentOnEntry
+	45, // 3: swarmnet.v1.VolumeNeedsResponse.kept_on:type_name -> swarmnet.v1.VolumeNeedsResponse.KeptOnEntry
+	49, // 4: swarmnet.v1.VolumeReports.reports:type_name -> swarmnet.v1.VolumeReport
+	50, // 5: swarmnet.v1.VolumeRecords.copies:type_name -> swarmnet.v1.VolumeCopy
+	51, // 6: swarmnet.v1.BindReports.reports:type_name -> swarmnet.v1.BindReport
+	46, // 7: swarmnet.v1.WatchBinds.paths:type_name -> swarmnet.v1.WatchBinds.PathsEntry
+	47, // 8: swarmnet.v1.VolumeSizes.sizes:type_name -> swarmnet.v1.VolumeSizes.SizesEntry
+	52, // 9: swarmnet.v1.ReportUseRequest.use:type_name -> swarmnet.v1.AddressUse
+	53, // 10: swarmnet.v1.AttachRequest.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	54, // 11: swarmnet.v1.AttachResponse.network:type_name -> swarmnet.v1.Network
+	55, // 12: swarmnet.v1.AttachResponse.endpoint:type_name -> swarmnet.v1.Endpoint
 	17, // 13: swarmnet.v1.AgentMessage.hello:type_name -> swarmnet.v1.Hello
 	18, // 14: swarmnet.v1.AgentMessage.heartbeat:type_name -> swarmnet.v1.Heartbeat
 	19, // 15: swarmnet.v1.AgentMessage.task_statuses:type_name -> swarmnet.v1.TaskStatuses
 	21, // 16: swarmnet.v1.AgentMessage.resync:type_name -> swarmnet.v1.Resync
 	23, // 17: swarmnet.v1.AgentMessage.applied:type_name -> swarmnet.v1.Applied
 	22, // 18: swarmnet.v1.AgentMessage.degraded_ports:type_name -> swarmnet.v1.DegradedPorts
-	30, // 19: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
+	31, // 19: swarmnet.v1.AgentMessage.answer:type_name -> swarmnet.v1.Answer
 	15, // 20: swarmnet.v1.AgentMessage.floating:type_name -> swarmnet.v1.FloatingReports
 	1,  // 21: swarmnet.v1.AgentMessage.volumes:type_name -> swarmnet.v1.VolumeReports
 	3,  // 22: swarmnet.v1.AgentMessage.binds:type_name -> swarmnet.v1.BindReports
-	54, // 23: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
-	55, // 24: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
+	56, // 23: swarmnet.v1.FloatingReports.reports:type_name -> swarmnet.v1.FloatingReport
+	57, // 24: swarmnet.v1.Hello.description:type_name -> swarmnet.v1.NodeDescription
 	20, // 25: swarmnet.v1.TaskStatuses.updates:type_name -> swarmnet.v1.TaskStatusUpdate
-	56, // 26: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
-	57, // 27: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	58, // 28: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
-	59, // 29: swarmnet.v1.DegradedPorts.paths:type_name -> swarmnet.v1.PeerPath
-	60, // 30: swarmnet.v1.DegradedPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
-	36, // 31: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
-	38, // 32: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
-	39, // 33: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
-	37, // 34: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
+	58, // 26: swarmnet.v1.TaskStatusUpdate.status:type_name -> swarmnet.v1.TaskStatus
+	59, // 27: swarmnet.v1.DegradedPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	60, // 28: swarmnet.v1.DegradedPorts.failures:type_name -> swarmnet.v1.PartFailure
+	61, // 29: swarmnet.v1.DegradedPorts.paths:type_name -> swarmnet.v1.PeerPath
+	62, // 30: swarmnet.v1.DegradedPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
+	37, // 31: swarmnet.v1.ManagerMessage.welcome:type_name -> swarmnet.v1.Welcome
+	39, // 32: swarmnet.v1.ManagerMessage.complete:type_name -> swarmnet.v1.Assignments
+	40, // 33: swarmnet.v1.ManagerMessage.delta:type_name -> swarmnet.v1.AssignmentDelta
+	38, // 34: swarmnet.v1.ManagerMessage.statuses_committed:type_name -> swarmnet.v1.StatusesCommitted
 	25, // 35: swarmnet.v1.ManagerMessage.question:type_name -> swarmnet.v1.Question
 	2,  // 36: swarmnet.v1.ManagerMessage.volumes:type_name -> swarmnet.v1.VolumeRecords
 	4,  // 37: swarmnet.v1.ManagerMessage.watch_binds:type_name -> swarmnet.v1.WatchBinds
-	28, // 38: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
-	31, // 39: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
-	61, // 40: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
-	26, // 41: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
-	62, // 42: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
-	63, // 43: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
-	64, // 44: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
-	65, // 45: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
-	66, // 46: swarmnet.v1.Question.volume_sizes:type_name -> swarmnet.v1.VolumeNames
-	67, // 47: swarmnet.v1.Question.call_back:type_name -> swarmnet.v1.CallBackQuestion
-	68, // 48: swarmnet.v1.Question.images:type_name -> swarmnet.v1.ImagesQuestion
-	69, // 49: swarmnet.v1.Question.keep_image:type_name -> swarmnet.v1.KeepImageQuestion
-	70, // 50: swarmnet.v1.Question.paths:type_name -> swarmnet.v1.FindPathsRequest
-	4,  // 51: swarmnet.v1.Question.binds:type_name -> swarmnet.v1.WatchBinds
-	71, // 52: swarmnet.v1.Question.usage:type_name -> swarmnet.v1.ListUsageRequest
-	72, // 53: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
-	25, // 54: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
-	72, // 55: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
-	72, // 56: swarmnet.v1.LogsQuestion.until:type_name -> google.protobuf.Timestamp
-	73, // 57: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
-	72, // 58: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
-	74, // 59: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
-	29, // 60: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
-	32, // 61: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
-	75, // 62: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
-	76, // 63: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
-	16, // 64: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
-	77, // 65: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
-	78, // 66: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
-	79, // 67: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
-	5,  // 68: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
-	80, // 69: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
-	81, // 70: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
-	3,  // 71: swarmnet.v1.Answer.binds:type_name -> swarmnet.v1.BindReports
-	82, // 72: swarmnet.v1.Answer.usage:type_name -> swarmnet.v1.NodeUsage
-	34, // 73: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
-	34, // 74: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
-	35, // 75: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
-	33, // 76: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
-	83, // 77: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
-	83, // 78: swarmnet.v1.Welcome.manager_heartbeat_period:type_name -> google.protobuf.Duration
-	84, // 79: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
-	85, // 80: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
-	52, // 81: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
-	86, // 82: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
-	87, // 83: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
-	88, // 84: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
-	89, // 85: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
-	38, // 86: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
-	14, // 87: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
-	8,  // 88: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
-	9,  // 89: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
-	12, // 90: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
-	6,  // 91: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
-	66, // 92: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
-	40, // 93: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
-	31, // 94: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
-	27, // 95: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
-	24, // 96: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
-	11, // 97: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
-	10, // 98: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
-	13, // 99: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
-	7,  // 100: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
-	0,  // 101: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
-	40, // 102: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
-	32, // 103: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
-	30, // 104: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
-	96, // [96:105] is the sub-list for method output_type
-	87, // [87:96] is the sub-list for method input_type
-	87, // [87:87] is the sub-list for extension type_name
-	87, // [87:87] is the sub-list for extension extendee
-	0,  // [0:87] is the sub-list for field type_name
+	29, // 38: swarmnet.v1.Question.logs:type_name -> swarmnet.v1.LogsQuestion
+	32, // 39: swarmnet.v1.Question.probe:type_name -> swarmnet.v1.ProbeRequest
+	63, // 40: swarmnet.v1.Question.trace:type_name -> swarmnet.v1.TraceRequest
+	27, // 41: swarmnet.v1.Question.drift:type_name -> swarmnet.v1.DriftQuestion
+	64, // 42: swarmnet.v1.Question.floating:type_name -> swarmnet.v1.FloatingSpec
+	65, // 43: swarmnet.v1.Question.flows:type_name -> swarmnet.v1.FlowsQuestion
+	66, // 44: swarmnet.v1.Question.capture:type_name -> swarmnet.v1.CaptureQuestion
+	67, // 45: swarmnet.v1.Question.checkup:type_name -> swarmnet.v1.CheckupQuestion
+	68, // 46: swarmnet.v1.Question.volume_sizes:type_name -> swarmnet.v1.VolumeNames
+	68, // 47: swarmnet.v1.Question.docker_volumes:type_name -> swarmnet.v1.VolumeNames
+	69, // 48: swarmnet.v1.Question.call_back:type_name -> swarmnet.v1.CallBackQuestion
+	70, // 49: swarmnet.v1.Question.images:type_name -> swarmnet.v1.ImagesQuestion
+	71, // 50: swarmnet.v1.Question.keep_image:type_name -> swarmnet.v1.KeepImageQuestion
+	72, // 51: swarmnet.v1.Question.paths:type_name -> swarmnet.v1.FindPathsRequest
+	4,  // 52: swarmnet.v1.Question.binds:type_name -> swarmnet.v1.WatchBinds
+	73, // 53: swarmnet.v1.Question.usage:type_name -> swarmnet.v1.ListUsageRequest
+	48, // 54: swarmnet.v1.DockerVolumes.dirs:type_name -> swarmnet.v1.DockerVolumes.DirsEntry
+	74, // 55: swarmnet.v1.DriftQuestion.newest:type_name -> google.protobuf.Timestamp
+	25, // 56: swarmnet.v1.AskRequest.question:type_name -> swarmnet.v1.Question
+	74, // 57: swarmnet.v1.LogsQuestion.since:type_name -> google.protobuf.Timestamp
+	74, // 58: swarmnet.v1.LogsQuestion.until:type_name -> google.protobuf.Timestamp
+	75, // 59: swarmnet.v1.LogsAnswer.lines:type_name -> swarmnet.v1.LogChunk
+	74, // 60: swarmnet.v1.LogsAnswer.since:type_name -> google.protobuf.Timestamp
+	76, // 61: swarmnet.v1.Answer.diff:type_name -> swarmnet.v1.NodeDiff
+	30, // 62: swarmnet.v1.Answer.logs:type_name -> swarmnet.v1.LogsAnswer
+	33, // 63: swarmnet.v1.Answer.probe:type_name -> swarmnet.v1.ProbeAnswer
+	77, // 64: swarmnet.v1.Answer.trace:type_name -> swarmnet.v1.TraceResult
+	78, // 65: swarmnet.v1.Answer.drift:type_name -> swarmnet.v1.NodeDrift
+	16, // 66: swarmnet.v1.Answer.floating:type_name -> swarmnet.v1.FloatingAnswer
+	79, // 67: swarmnet.v1.Answer.flows:type_name -> swarmnet.v1.FlowsAnswer
+	80, // 68: swarmnet.v1.Answer.capture:type_name -> swarmnet.v1.CaptureAnswer
+	81, // 69: swarmnet.v1.Answer.checkup:type_name -> swarmnet.v1.Checkup
+	5,  // 70: swarmnet.v1.Answer.volume_sizes:type_name -> swarmnet.v1.VolumeSizes
+	26, // 71: swarmnet.v1.Answer.docker_volumes:type_name -> swarmnet.v1.DockerVolumes
+	82, // 72: swarmnet.v1.Answer.images:type_name -> swarmnet.v1.ImageCopies
+	83, // 73: swarmnet.v1.Answer.paths:type_name -> swarmnet.v1.NodePaths
+	3,  // 74: swarmnet.v1.Answer.binds:type_name -> swarmnet.v1.BindReports
+	84, // 75: swarmnet.v1.Answer.usage:type_name -> swarmnet.v1.NodeUsage
+	35, // 76: swarmnet.v1.ProbeRequest.silent:type_name -> swarmnet.v1.ProbedPort
+	35, // 77: swarmnet.v1.ProbeAnswer.ports:type_name -> swarmnet.v1.ProbedPort
+	36, // 78: swarmnet.v1.ProbeAnswer.blocks:type_name -> swarmnet.v1.FirewallBlock
+	34, // 79: swarmnet.v1.ProbeAnswer.floating:type_name -> swarmnet.v1.ProbedAddress
+	85, // 80: swarmnet.v1.Welcome.heartbeat_period:type_name -> google.protobuf.Duration
+	85, // 81: swarmnet.v1.Welcome.manager_heartbeat_period:type_name -> google.protobuf.Duration
+	86, // 82: swarmnet.v1.Assignments.cluster:type_name -> swarmnet.v1.ClusterView
+	87, // 83: swarmnet.v1.Assignments.nodes:type_name -> swarmnet.v1.Node
+	54, // 84: swarmnet.v1.Assignments.networks:type_name -> swarmnet.v1.Network
+	88, // 85: swarmnet.v1.Assignments.services:type_name -> swarmnet.v1.Service
+	89, // 86: swarmnet.v1.Assignments.endpoints:type_name -> swarmnet.v1.PeerEndpoint
+	90, // 87: swarmnet.v1.Assignments.tasks:type_name -> swarmnet.v1.Task
+	91, // 88: swarmnet.v1.Assignments.secrets:type_name -> swarmnet.v1.Secret
+	39, // 89: swarmnet.v1.AssignmentDelta.set:type_name -> swarmnet.v1.Assignments
+	14, // 90: swarmnet.v1.Dispatcher.Session:input_type -> swarmnet.v1.AgentMessage
+	8,  // 91: swarmnet.v1.Dispatcher.Attach:input_type -> swarmnet.v1.AttachRequest
+	9,  // 92: swarmnet.v1.Dispatcher.Drain:input_type -> swarmnet.v1.DrainRequest
+	12, // 93: swarmnet.v1.Dispatcher.Detach:input_type -> swarmnet.v1.DetachRequest
+	6,  // 94: swarmnet.v1.Dispatcher.ReportUse:input_type -> swarmnet.v1.ReportUseRequest
+	68, // 95: swarmnet.v1.Dispatcher.VolumeNeeds:input_type -> swarmnet.v1.VolumeNames
+	41, // 96: swarmnet.v1.Dispatcher.DeletedTasks:input_type -> swarmnet.v1.TaskIDs
+	32, // 97: swarmnet.v1.Dispatcher.Probe:input_type -> swarmnet.v1.ProbeRequest
+	28, // 98: swarmnet.v1.Dispatcher.Ask:input_type -> swarmnet.v1.AskRequest
+	24, // 99: swarmnet.v1.Dispatcher.Session:output_type -> swarmnet.v1.ManagerMessage
+	11, // 100: swarmnet.v1.Dispatcher.Attach:output_type -> swarmnet.v1.AttachResponse
+	10, // 101: swarmnet.v1.Dispatcher.Drain:output_type -> swarmnet.v1.DrainResponse
+	13, // 102: swarmnet.v1.Dispatcher.Detach:output_type -> swarmnet.v1.DetachResponse
+	7,  // 103: swarmnet.v1.Dispatcher.ReportUse:output_type -> swarmnet.v1.ReportUseResponse
+	0,  // 104: swarmnet.v1.Dispatcher.VolumeNeeds:output_type -> swarmnet.v1.VolumeNeedsResponse
+	41, // 105: swarmnet.v1.Dispatcher.DeletedTasks:output_type -> swarmnet.v1.TaskIDs
+	33, // 106: swarmnet.v1.Dispatcher.Probe:output_type -> swarmnet.v1.ProbeAnswer
+	31, // 107: swarmnet.v1.Dispatcher.Ask:output_type -> swarmnet.v1.Answer
+	99, // [99:108] is the sub-list for method output_type
+	90, // [90:99] is the sub-list for method input_type
+	90, // [90:90] is the sub-list for extension type_name
+	90, // [90:90] is the sub-list for extension extendee
+	0,  // [0:90] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_dispatcher_proto_init() }
@@ -3903,6 +3994,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Question_Capture)(nil),
 		(*Question_Checkup)(nil),
 		(*Question_VolumeSizes)(nil),
+		(*Question_DockerVolumes)(nil),
 		(*Question_CallBack)(nil),
 		(*Question_Images)(nil),
 		(*Question_KeepImage)(nil),
@@ -3910,7 +4002,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Question_Binds)(nil),
 		(*Question_Usage)(nil),
 	}
-	file_swarmnet_v1_dispatcher_proto_msgTypes[30].OneofWrappers = []any{
+	file_swarmnet_v1_dispatcher_proto_msgTypes[31].OneofWrappers = []any{
 		(*Answer_Diff)(nil),
 		(*Answer_Error)(nil),
 		(*Answer_Logs)(nil),
@@ -3923,6 +4015,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 		(*Answer_Capture)(nil),
 		(*Answer_Checkup)(nil),
 		(*Answer_VolumeSizes)(nil),
+		(*Answer_DockerVolumes)(nil),
 		(*Answer_Images)(nil),
 		(*Answer_Paths)(nil),
 		(*Answer_Binds)(nil),
@@ -3934,7 +4027,7 @@ func file_swarmnet_v1_dispatcher_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_dispatcher_proto_rawDesc), len(file_swarmnet_v1_dispatcher_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   47,
+			NumMessages:   49,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

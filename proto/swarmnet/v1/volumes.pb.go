@@ -461,6 +461,225 @@ func (x *ForgetVolumeResponse) GetNodes() []string {
 	return nil
 }
 
+// ListHoldsRequest selects services.
+type ListHoldsRequest struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Maximum number of holds in the answer. 0: all.
+	PageSize uint32 `protobuf:"varint,1,opt,name=page_size,json=pageSize,proto3" json:"page_size,omitempty"`
+	// Token from the previous page. Empty: the first page.
+	PageToken string `protobuf:"bytes,2,opt,name=page_token,json=pageToken,proto3" json:"page_token,omitempty"`
+	// Names or ids of the services. Empty: all.
+	Services      []string `protobuf:"bytes,3,rep,name=services,proto3" json:"services,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListHoldsRequest) Reset() {
+	*x = ListHoldsRequest{}
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListHoldsRequest) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListHoldsRequest) ProtoMessage() {}
+
+func (x *ListHoldsRequest) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListHoldsRequest.ProtoReflect.Descriptor instead.
+func (*ListHoldsRequest) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *ListHoldsRequest) GetPageSize() uint32 {
+	if x != nil {
+		return x.PageSize
+	}
+	return 0
+}
+
+func (x *ListHoldsRequest) GetPageToken() string {
+	if x != nil {
+		return x.PageToken
+	}
+	return ""
+}
+
+func (x *ListHoldsRequest) GetServices() []string {
+	if x != nil {
+		return x.Services
+	}
+	return nil
+}
+
+// ListHoldsResponse has an entry for each mount that holds a slot.
+type ListHoldsResponse struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// The entries, ordered by the service's name and the slot.
+	Holds []*Hold `protobuf:"bytes,1,rep,name=holds,proto3" json:"holds,omitempty"`
+	// Token for the next page. Empty: this is the last page.
+	NextPageToken string `protobuf:"bytes,2,opt,name=next_page_token,json=nextPageToken,proto3" json:"next_page_token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ListHoldsResponse) Reset() {
+	*x = ListHoldsResponse{}
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ListHoldsResponse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ListHoldsResponse) ProtoMessage() {}
+
+func (x *ListHoldsResponse) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ListHoldsResponse.ProtoReflect.Descriptor instead.
+func (*ListHoldsResponse) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *ListHoldsResponse) GetHolds() []*Hold {
+	if x != nil {
+		return x.Holds
+	}
+	return nil
+}
+
+func (x *ListHoldsResponse) GetNextPageToken() string {
+	if x != nil {
+		return x.NextPageToken
+	}
+	return ""
+}
+
+// Hold is a mount whose data keeps a slot on a node. The slot waits while that node is down or drained.
+type Hold struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Name of the service.
+	Service string `protobuf:"bytes,1,opt,name=service,proto3" json:"service,omitempty"`
+	// Number of the slot.
+	Slot uint32 `protobuf:"varint,2,opt,name=slot,proto3" json:"slot,omitempty"`
+	// Id of the node.
+	Node string `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	// Name of the node, or its short id if it was removed.
+	NodeName string `protobuf:"bytes,4,opt,name=node_name,json=nodeName,proto3" json:"node_name,omitempty"`
+	// Path in the container.
+	Target string `protobuf:"bytes,5,opt,name=target,proto3" json:"target,omitempty"`
+	// "volume", "anonymous" or "bind".
+	Kind string `protobuf:"bytes,6,opt,name=kind,proto3" json:"kind,omitempty"`
+	// Name of the volume, or the bind's path on the node. Empty for an anonymous volume.
+	Source        string `protobuf:"bytes,7,opt,name=source,proto3" json:"source,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Hold) Reset() {
+	*x = Hold{}
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Hold) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Hold) ProtoMessage() {}
+
+func (x *Hold) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Hold.ProtoReflect.Descriptor instead.
+func (*Hold) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *Hold) GetService() string {
+	if x != nil {
+		return x.Service
+	}
+	return ""
+}
+
+func (x *Hold) GetSlot() uint32 {
+	if x != nil {
+		return x.Slot
+	}
+	return 0
+}
+
+func (x *Hold) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *Hold) GetNodeName() string {
+	if x != nil {
+		return x.NodeName
+	}
+	return ""
+}
+
+func (x *Hold) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *Hold) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Hold) GetSource() string {
+	if x != nil {
+		return x.Source
+	}
+	return ""
+}
+
 // ListClusterVolumesRequest selects volumes of all nodes.
 type ListClusterVolumesRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -478,7 +697,7 @@ type ListClusterVolumesRequest struct {
 
 func (x *ListClusterVolumesRequest) Reset() {
 	*x = ListClusterVolumesRequest{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -490,7 +709,7 @@ func (x *ListClusterVolumesRequest) String() string {
 func (*ListClusterVolumesRequest) ProtoMessage() {}
 
 func (x *ListClusterVolumesRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -503,7 +722,7 @@ func (x *ListClusterVolumesRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClusterVolumesRequest.ProtoReflect.Descriptor instead.
 func (*ListClusterVolumesRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ListClusterVolumesRequest) GetPageSize() uint32 {
@@ -547,7 +766,7 @@ type ListClusterVolumesResponse struct {
 
 func (x *ListClusterVolumesResponse) Reset() {
 	*x = ListClusterVolumesResponse{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +778,7 @@ func (x *ListClusterVolumesResponse) String() string {
 func (*ListClusterVolumesResponse) ProtoMessage() {}
 
 func (x *ListClusterVolumesResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +791,7 @@ func (x *ListClusterVolumesResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ListClusterVolumesResponse.ProtoReflect.Descriptor instead.
 func (*ListClusterVolumesResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *ListClusterVolumesResponse) GetVolumes() []*ClusterVolume {
@@ -608,7 +827,7 @@ type ClusterVolume struct {
 
 func (x *ClusterVolume) Reset() {
 	*x = ClusterVolume{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -620,7 +839,7 @@ func (x *ClusterVolume) String() string {
 func (*ClusterVolume) ProtoMessage() {}
 
 func (x *ClusterVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -633,7 +852,7 @@ func (x *ClusterVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterVolume.ProtoReflect.Descriptor instead.
 func (*ClusterVolume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *ClusterVolume) GetCopy() *VolumeCopy {
@@ -682,7 +901,7 @@ type VolumeNames struct {
 
 func (x *VolumeNames) Reset() {
 	*x = VolumeNames{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -694,7 +913,7 @@ func (x *VolumeNames) String() string {
 func (*VolumeNames) ProtoMessage() {}
 
 func (x *VolumeNames) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -707,7 +926,7 @@ func (x *VolumeNames) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeNames.ProtoReflect.Descriptor instead.
 func (*VolumeNames) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *VolumeNames) GetNames() []string {
@@ -728,7 +947,7 @@ type VolumeSize struct {
 
 func (x *VolumeSize) Reset() {
 	*x = VolumeSize{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -740,7 +959,7 @@ func (x *VolumeSize) String() string {
 func (*VolumeSize) ProtoMessage() {}
 
 func (x *VolumeSize) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -753,7 +972,7 @@ func (x *VolumeSize) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeSize.ProtoReflect.Descriptor instead.
 func (*VolumeSize) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *VolumeSize) GetBytes() uint64 {
@@ -784,7 +1003,7 @@ type FindPathsRequest struct {
 
 func (x *FindPathsRequest) Reset() {
 	*x = FindPathsRequest{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -796,7 +1015,7 @@ func (x *FindPathsRequest) String() string {
 func (*FindPathsRequest) ProtoMessage() {}
 
 func (x *FindPathsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -809,7 +1028,7 @@ func (x *FindPathsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindPathsRequest.ProtoReflect.Descriptor instead.
 func (*FindPathsRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *FindPathsRequest) GetPaths() []string {
@@ -865,7 +1084,7 @@ type FindPathsResponse struct {
 
 func (x *FindPathsResponse) Reset() {
 	*x = FindPathsResponse{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -877,7 +1096,7 @@ func (x *FindPathsResponse) String() string {
 func (*FindPathsResponse) ProtoMessage() {}
 
 func (x *FindPathsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -890,7 +1109,7 @@ func (x *FindPathsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FindPathsResponse.ProtoReflect.Descriptor instead.
 func (*FindPathsResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *FindPathsResponse) GetNodes() map[string]*NodePaths {
@@ -915,7 +1134,7 @@ type NodePaths struct {
 
 func (x *NodePaths) Reset() {
 	*x = NodePaths{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -927,7 +1146,7 @@ func (x *NodePaths) String() string {
 func (*NodePaths) ProtoMessage() {}
 
 func (x *NodePaths) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -940,7 +1159,7 @@ func (x *NodePaths) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodePaths.ProtoReflect.Descriptor instead.
 func (*NodePaths) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *NodePaths) GetStates() []PathState {
@@ -969,6 +1188,8 @@ type PathDetails struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// It is a socket, a device or a pipe.
 	Special bool `protobuf:"varint,1,opt,name=special,proto3" json:"special,omitempty"`
+	// It is a directory with only such files as .gitkeep, which make a repository keep it.
+	OnlyPlaceholders bool `protobuf:"varint,6,opt,name=only_placeholders,json=onlyPlaceholders,proto3" json:"only_placeholders,omitempty"`
 	// Equal for nodes that run on one kernel and see the same directory, as those of a lab do.
 	Storage string `protobuf:"bytes,2,opt,name=storage,proto3" json:"storage,omitempty"`
 	// Time at which the node was last chosen for the path's data. Absent: never.
@@ -983,7 +1204,7 @@ type PathDetails struct {
 
 func (x *PathDetails) Reset() {
 	*x = PathDetails{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -995,7 +1216,7 @@ func (x *PathDetails) String() string {
 func (*PathDetails) ProtoMessage() {}
 
 func (x *PathDetails) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1008,12 +1229,19 @@ func (x *PathDetails) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PathDetails.ProtoReflect.Descriptor instead.
 func (*PathDetails) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PathDetails) GetSpecial() bool {
 	if x != nil {
 		return x.Special
+	}
+	return false
+}
+
+func (x *PathDetails) GetOnlyPlaceholders() bool {
+	if x != nil {
+		return x.OnlyPlaceholders
 	}
 	return false
 }
@@ -1063,7 +1291,7 @@ type ActivateVolumeRequest struct {
 
 func (x *ActivateVolumeRequest) Reset() {
 	*x = ActivateVolumeRequest{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1075,7 +1303,7 @@ func (x *ActivateVolumeRequest) String() string {
 func (*ActivateVolumeRequest) ProtoMessage() {}
 
 func (x *ActivateVolumeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1088,7 +1316,7 @@ func (x *ActivateVolumeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateVolumeRequest.ProtoReflect.Descriptor instead.
 func (*ActivateVolumeRequest) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *ActivateVolumeRequest) GetName() string {
@@ -1134,7 +1362,7 @@ type ActivateVolumeResponse struct {
 
 func (x *ActivateVolumeResponse) Reset() {
 	*x = ActivateVolumeResponse{}
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1146,7 +1374,7 @@ func (x *ActivateVolumeResponse) String() string {
 func (*ActivateVolumeResponse) ProtoMessage() {}
 
 func (x *ActivateVolumeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_volumes_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_volumes_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1159,7 +1387,7 @@ func (x *ActivateVolumeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ActivateVolumeResponse.ProtoReflect.Descriptor instead.
 func (*ActivateVolumeResponse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_volumes_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ActivateVolumeResponse) GetAwaited() []string {
@@ -1221,7 +1449,23 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\",\n" +
 	"\x14ForgetVolumeResponse\x12\x14\n" +
-	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"\x81\x01\n" +
+	"\x05nodes\x18\x01 \x03(\tR\x05nodes\"j\n" +
+	"\x10ListHoldsRequest\x12\x1b\n" +
+	"\tpage_size\x18\x01 \x01(\rR\bpageSize\x12\x1d\n" +
+	"\n" +
+	"page_token\x18\x02 \x01(\tR\tpageToken\x12\x1a\n" +
+	"\bservices\x18\x03 \x03(\tR\bservices\"d\n" +
+	"\x11ListHoldsResponse\x12'\n" +
+	"\x05holds\x18\x01 \x03(\v2\x11.swarmnet.v1.HoldR\x05holds\x12&\n" +
+	"\x0fnext_page_token\x18\x02 \x01(\tR\rnextPageToken\"\xa9\x01\n" +
+	"\x04Hold\x12\x18\n" +
+	"\aservice\x18\x01 \x01(\tR\aservice\x12\x12\n" +
+	"\x04slot\x18\x02 \x01(\rR\x04slot\x12\x12\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\x12\x1b\n" +
+	"\tnode_name\x18\x04 \x01(\tR\bnodeName\x12\x16\n" +
+	"\x06target\x18\x05 \x01(\tR\x06target\x12\x12\n" +
+	"\x04kind\x18\x06 \x01(\tR\x04kind\x12\x16\n" +
+	"\x06source\x18\a \x01(\tR\x06source\"\x81\x01\n" +
 	"\x19ListClusterVolumesRequest\x12\x1b\n" +
 	"\tpage_size\x18\x01 \x01(\rR\bpageSize\x12\x1d\n" +
 	"\n" +
@@ -1258,9 +1502,10 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\tNodePaths\x12.\n" +
 	"\x06states\x18\x01 \x03(\x0e2\x16.swarmnet.v1.PathStateR\x06states\x12\x14\n" +
 	"\x05error\x18\x02 \x01(\tR\x05error\x122\n" +
-	"\adetails\x18\x03 \x03(\v2\x18.swarmnet.v1.PathDetailsR\adetails\"\xa8\x01\n" +
+	"\adetails\x18\x03 \x03(\v2\x18.swarmnet.v1.PathDetailsR\adetails\"\xd5\x01\n" +
 	"\vPathDetails\x12\x18\n" +
-	"\aspecial\x18\x01 \x01(\bR\aspecial\x12\x18\n" +
+	"\aspecial\x18\x01 \x01(\bR\aspecial\x12+\n" +
+	"\x11only_placeholders\x18\x06 \x01(\bR\x10onlyPlaceholders\x12\x18\n" +
 	"\astorage\x18\x02 \x01(\tR\astorage\x122\n" +
 	"\x06chosen\x18\x03 \x01(\v2\x1a.google.protobuf.TimestampR\x06chosen\x12\x19\n" +
 	"\bleft_for\x18\x04 \x01(\tR\aleftFor\x12\x16\n" +
@@ -1293,47 +1538,51 @@ func file_swarmnet_v1_volumes_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_volumes_proto_enumTypes = make([]protoimpl.EnumInfo, 1)
-var file_swarmnet_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_swarmnet_v1_volumes_proto_msgTypes = make([]protoimpl.MessageInfo, 19)
 var file_swarmnet_v1_volumes_proto_goTypes = []any{
 	(PathState)(0),                     // 0: swarmnet.v1.PathState
 	(*VolumeReport)(nil),               // 1: swarmnet.v1.VolumeReport
 	(*VolumeCopy)(nil),                 // 2: swarmnet.v1.VolumeCopy
 	(*ForgetVolumeRequest)(nil),        // 3: swarmnet.v1.ForgetVolumeRequest
 	(*ForgetVolumeResponse)(nil),       // 4: swarmnet.v1.ForgetVolumeResponse
-	(*ListClusterVolumesRequest)(nil),  // 5: swarmnet.v1.ListClusterVolumesRequest
-	(*ListClusterVolumesResponse)(nil), // 6: swarmnet.v1.ListClusterVolumesResponse
-	(*ClusterVolume)(nil),              // 7: swarmnet.v1.ClusterVolume
-	(*VolumeNames)(nil),                // 8: swarmnet.v1.VolumeNames
-	(*VolumeSize)(nil),                 // 9: swarmnet.v1.VolumeSize
-	(*FindPathsRequest)(nil),           // 10: swarmnet.v1.FindPathsRequest
-	(*FindPathsResponse)(nil),          // 11: swarmnet.v1.FindPathsResponse
-	(*NodePaths)(nil),                  // 12: swarmnet.v1.NodePaths
-	(*PathDetails)(nil),                // 13: swarmnet.v1.PathDetails
-	(*ActivateVolumeRequest)(nil),      // 14: swarmnet.v1.ActivateVolumeRequest
-	(*ActivateVolumeResponse)(nil),     // 15: swarmnet.v1.ActivateVolumeResponse
-	nil,                                // 16: swarmnet.v1.FindPathsResponse.NodesEntry
-	(*timestamppb.Timestamp)(nil),      // 17: google.protobuf.Timestamp
-	(*Meta)(nil),                       // 18: swarmnet.v1.Meta
+	(*ListHoldsRequest)(nil),           // 5: swarmnet.v1.ListHoldsRequest
+	(*ListHoldsResponse)(nil),          // 6: swarmnet.v1.ListHoldsResponse
+	(*Hold)(nil),                       // 7: swarmnet.v1.Hold
+	(*ListClusterVolumesRequest)(nil),  // 8: swarmnet.v1.ListClusterVolumesRequest
+	(*ListClusterVolumesResponse)(nil), // 9: swarmnet.v1.ListClusterVolumesResponse
+	(*ClusterVolume)(nil),              // 10: swarmnet.v1.ClusterVolume
+	(*VolumeNames)(nil),                // 11: swarmnet.v1.VolumeNames
+	(*VolumeSize)(nil),                 // 12: swarmnet.v1.VolumeSize
+	(*FindPathsRequest)(nil),           // 13: swarmnet.v1.FindPathsRequest
+	(*FindPathsResponse)(nil),          // 14: swarmnet.v1.FindPathsResponse
+	(*NodePaths)(nil),                  // 15: swarmnet.v1.NodePaths
+	(*PathDetails)(nil),                // 16: swarmnet.v1.PathDetails
+	(*ActivateVolumeRequest)(nil),      // 17: swarmnet.v1.ActivateVolumeRequest
+	(*ActivateVolumeResponse)(nil),     // 18: swarmnet.v1.ActivateVolumeResponse
+	nil,                                // 19: swarmnet.v1.FindPathsResponse.NodesEntry
+	(*timestamppb.Timestamp)(nil),      // 20: google.protobuf.Timestamp
+	(*Meta)(nil),                       // 21: swarmnet.v1.Meta
 }
 var file_swarmnet_v1_volumes_proto_depIdxs = []int32{
-	17, // 0: swarmnet.v1.VolumeReport.opened:type_name -> google.protobuf.Timestamp
-	17, // 1: swarmnet.v1.VolumeReport.written:type_name -> google.protobuf.Timestamp
-	18, // 2: swarmnet.v1.VolumeCopy.meta:type_name -> swarmnet.v1.Meta
+	20, // 0: swarmnet.v1.VolumeReport.opened:type_name -> google.protobuf.Timestamp
+	20, // 1: swarmnet.v1.VolumeReport.written:type_name -> google.protobuf.Timestamp
+	21, // 2: swarmnet.v1.VolumeCopy.meta:type_name -> swarmnet.v1.Meta
 	1,  // 3: swarmnet.v1.VolumeCopy.report:type_name -> swarmnet.v1.VolumeReport
-	7,  // 4: swarmnet.v1.ListClusterVolumesResponse.volumes:type_name -> swarmnet.v1.ClusterVolume
-	2,  // 5: swarmnet.v1.ClusterVolume.copy:type_name -> swarmnet.v1.VolumeCopy
-	9,  // 6: swarmnet.v1.ClusterVolume.size:type_name -> swarmnet.v1.VolumeSize
-	17, // 7: swarmnet.v1.FindPathsRequest.time:type_name -> google.protobuf.Timestamp
-	16, // 8: swarmnet.v1.FindPathsResponse.nodes:type_name -> swarmnet.v1.FindPathsResponse.NodesEntry
-	0,  // 9: swarmnet.v1.NodePaths.states:type_name -> swarmnet.v1.PathState
-	13, // 10: swarmnet.v1.NodePaths.details:type_name -> swarmnet.v1.PathDetails
-	17, // 11: swarmnet.v1.PathDetails.chosen:type_name -> google.protobuf.Timestamp
-	12, // 12: swarmnet.v1.FindPathsResponse.NodesEntry.value:type_name -> swarmnet.v1.NodePaths
-	13, // [13:13] is the sub-list for method output_type
-	13, // [13:13] is the sub-list for method input_type
-	13, // [13:13] is the sub-list for extension type_name
-	13, // [13:13] is the sub-list for extension extendee
-	0,  // [0:13] is the sub-list for field type_name
+	7,  // 4: swarmnet.v1.ListHoldsResponse.holds:type_name -> swarmnet.v1.Hold
+	10, // 5: swarmnet.v1.ListClusterVolumesResponse.volumes:type_name -> swarmnet.v1.ClusterVolume
+	2,  // 6: swarmnet.v1.ClusterVolume.copy:type_name -> swarmnet.v1.VolumeCopy
+	12, // 7: swarmnet.v1.ClusterVolume.size:type_name -> swarmnet.v1.VolumeSize
+	20, // 8: swarmnet.v1.FindPathsRequest.time:type_name -> google.protobuf.Timestamp
+	19, // 9: swarmnet.v1.FindPathsResponse.nodes:type_name -> swarmnet.v1.FindPathsResponse.NodesEntry
+	0,  // 10: swarmnet.v1.NodePaths.states:type_name -> swarmnet.v1.PathState
+	16, // 11: swarmnet.v1.NodePaths.details:type_name -> swarmnet.v1.PathDetails
+	20, // 12: swarmnet.v1.PathDetails.chosen:type_name -> google.protobuf.Timestamp
+	15, // 13: swarmnet.v1.FindPathsResponse.NodesEntry.value:type_name -> swarmnet.v1.NodePaths
+	14, // [14:14] is the sub-list for method output_type
+	14, // [14:14] is the sub-list for method input_type
+	14, // [14:14] is the sub-list for extension type_name
+	14, // [14:14] is the sub-list for extension extendee
+	0,  // [0:14] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_volumes_proto_init() }
@@ -1349,7 +1598,7 @@ func file_swarmnet_v1_volumes_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_volumes_proto_rawDesc), len(file_swarmnet_v1_volumes_proto_rawDesc)),
 			NumEnums:      1,
-			NumMessages:   16,
+			NumMessages:   19,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
