@@ -30,6 +30,8 @@ const mainBranch = ""
 type VolumeChoice struct {
 	Name, Branch string
 	After        uint64 // State.LastDecision, when the choice was made
+	// Outdates are the nodes whose copies have had no decision, and become outdated ones of the branch.
+	Outdates []model.NodeID
 }
 
 func (c DecideVolumes) check(x *tx) *Rejection {
@@ -56,6 +58,13 @@ func (c DecideVolumes) apply(x *tx) *Rejection {
 	for _, v := range c.Volumes {
 		names = append(names, v.Name)
 		x.makeCurrent(v.Name, c.Node, v.Branch, x.nextGeneration(v.Name))
+		current, _ := x.s.Volume(v.Name, c.Node)
+		for _, node := range v.Outdates {
+			if left, known := x.s.Volume(v.Name, node); known && !left.Recorded() {
+				left.Branch = current.Branch
+				x.putVolume(outdatedAt(left, current.Generation))
+			}
+		}
 	}
 	// Move the slots that share the volumes along with them.
 	for _, id := range c.Carried {

@@ -32,7 +32,7 @@ func everyCommand() []Command {
 	return []Command{
 		AnnounceStop{node, 3, true}, AwaitNode{node}, GiveUpTask{task, time.Unix(5, 0).UTC()},
 		ReleaseSlot{service, 2, node, true, &DecideVolumes{Node: node}}, ForgetVolume{"data", node},
-		DecideVolumes{node, []VolumeChoice{{"data", "db.1#7", 7}}, []string{"s.1"}, service},
+		DecideVolumes{node, []VolumeChoice{{"data", "db.1#7", 7, []model.NodeID{node}}}, []string{"s.1"}, service},
 		PutImageTag{model.ImageTag{Name: "app:1", Loads: []model.ImageLoad{{Nodes: []model.NodeID{node}}}}},
 		RebalanceService{service, []model.TaskID{task}, "why"},
 		PutSecret{model.Secret{Name: "a", Versions: []model.SecretVersion{{ID: "v", Data: []byte{0}}}},

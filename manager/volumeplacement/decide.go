@@ -18,6 +18,7 @@ func (f Finder) Decide(t *model.Task, node model.NodeID) state.DecideVolumes {
 	d := decisionBuilder{f.volumeTaskOf(t), state.DecideVolumes{Node: node}}
 	for _, s := range d.task.sources() {
 		d.addSource(s)
+		d.outdateCopiesLeft(s)
 	}
 	return d.DecideVolumes
 }
@@ -38,6 +39,24 @@ func (d *decisionBuilder) addSource(s source) {
 	case s.head.Current() && s.head.Node == d.Node: // the node's copy is current already
 	default:
 		d.takeGroupAlong(s)
+	}
+}
+
+// outdateCopiesLeft outdates the copies without a decision in which the task leaves its data. Otherwise the next service
+// would start on one of them once the current copy is deleted. A copy that another slot uses stays as it is, and so does
+// an import, which awaits its activation.
+func (d *decisionBuilder) outdateCopiesLeft(s source) {
+	i := slices.IndexFunc(d.Volumes, func(v state.VolumeChoice) bool { return v.Name == s.Name })
+	if i < 0 || s.optional || d.task.spreadingService(s.Name) != nil || d.task.state.Level() < model.DataLevel {
+		return
+	}
+	for _, c := range d.task.state.Shared().Copies(s.Name) {
+		isLeft := c.Node != d.Node && (c == s.dataCopy || slices.Contains(s.candidates, c))
+		isOtherSlot := func(sl *model.Slot) bool { return sl.ID != d.task.slot.ID }
+		hasOtherSlot := slices.ContainsFunc(slices.Collect(d.task.state.Shared().SlotsOn(c)), isOtherSlot)
+		if isLeft && !c.Recorded() && !c.Imported && !hasOtherSlot {
+			d.Volumes[i].Outdates = append(d.Volumes[i].Outdates, c.Node)
+		}
 	}
 }
 

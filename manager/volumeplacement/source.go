@@ -74,6 +74,11 @@ func (vt volumeTask) sourceFor(u model.VolumeUse) source {
 		// The current copy is gone. A person must accept an old one, even if there is only one.
 		// s.head is not nil here: either heads has one with data, or the slot has used a branch, which always has a head.
 		s.candidates = narrowByPreference(vt.state.Shared().Copies(u.Name), mayHaveData)
+		// The first of several replicas waits, too, if it might get that copy and make it the current one.
+		mightGetOldData := slices.ContainsFunc(s.candidates, func(c *model.VolumeCopy) bool {
+			return c.Outdated && c.MayHaveData() && vt.allowsNodeOf(c)
+		})
+		s.optional = s.optional && (!mightGetOldData || wantsPerNodeVolumes(vt.service.Spec))
 		return s
 	default:
 		s.candidates = heads

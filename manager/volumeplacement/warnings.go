@@ -1,6 +1,7 @@
 package volumeplacement
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -101,7 +102,7 @@ func (vt volumeTask) otherCopiesWarning(u model.VolumeUse, loc Home) string {
 	case data == nil || vt.slot.Released: // there is no data, or a person has agreed to leave it
 		return ""
 	case !u.Follows:
-		return vt.perNodeWarning(u.Name, data, loc.Node)
+		return cmp.Or(vt.leftCopyWarning(u.Name), vt.perNodeWarning(u.Name, data, loc.Node))
 	case loc.Node == "":
 		return ""
 	case !vt.allowsNode(loc.Node):
@@ -119,10 +120,31 @@ func (vt volumeTask) otherCopiesWarning(u model.VolumeUse, loc Home) string {
 		others = slices.DeleteFunc(others, wasReplaced)
 	}
 	if len(others) == 0 {
-		return ""
+		return vt.replicaCopyWarning(u.Name, loc.Node)
 	}
 	return fmt.Sprintf("%s uses volume %s on %s, and not the other data of that name on %s",
 		vt.SlotName(), u.Name, vt.describeNode(loc.Node), vt.describeCopies(others))
+}
+
+// leftCopyWarning warns if a replica may start on a copy that was left behind, while no node has the current one.
+func (vt volumeTask) leftCopyWarning(name string) string {
+	for _, head := range vt.branchHeads(name) {
+		if head.Outdated && head.MayHaveData() && vt.allowsNodeOf(head) && !vt.slot.Used {
+			return fmt.Sprintf("volume %s on %s is outdated, and no node has the current copy: a task of %s there gets "+
+				"the old files", name, vt.Finder.Name(head.Node), vt.ServiceName)
+		}
+	}
+	return ""
+}
+
+// replicaCopyWarning warns if a new slot gets the files that one of several replicas has left on a node.
+func (vt volumeTask) replicaCopyWarning(name string, node model.NodeID) string {
+	c, _ := vt.state.Volume(name, node)
+	if vt.slot.Used || !isWrittenByExtraReplica(&c) {
+		return ""
+	}
+	return fmt.Sprintf("%s uses volume %s on %s, which has only the files that replica %s has left there",
+		vt.SlotName(), name, vt.Finder.Name(node), c.Writer)
 }
 
 // perNodeWarning warns if a replica may not get the data of a volume that exists once per node.

@@ -3346,10 +3346,12 @@ func (x *DecideVolumes) GetReserve() string {
 }
 
 type VolumeChoice struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Branch        string                 `protobuf:"bytes,2,opt,name=branch,proto3" json:"branch,omitempty"`
-	After         uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Name   string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Branch string                 `protobuf:"bytes,2,opt,name=branch,proto3" json:"branch,omitempty"`
+	After  uint64                 `protobuf:"varint,3,opt,name=after,proto3" json:"after,omitempty"`
+	// Ids of the nodes whose copies, which have had no decision, become outdated.
+	Outdates      []string `protobuf:"bytes,4,rep,name=outdates,proto3" json:"outdates,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3403,6 +3405,13 @@ func (x *VolumeChoice) GetAfter() uint64 {
 		return x.After
 	}
 	return 0
+}
+
+func (x *VolumeChoice) GetOutdates() []string {
+	if x != nil {
+		return x.Outdates
+	}
+	return nil
 }
 
 type ForgetVolume struct {
@@ -5890,11 +5899,12 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x123\n" +
 	"\avolumes\x18\x02 \x03(\v2\x19.swarmnet.v1.VolumeChoiceR\avolumes\x12\x18\n" +
 	"\acarried\x18\x03 \x03(\tR\acarried\x12\x18\n" +
-	"\areserve\x18\x04 \x01(\tR\areserve\"P\n" +
+	"\areserve\x18\x04 \x01(\tR\areserve\"r\n" +
 	"\fVolumeChoice\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
 	"\x06branch\x18\x02 \x01(\tR\x06branch\x12\x14\n" +
-	"\x05after\x18\x03 \x01(\x04R\x05after\"6\n" +
+	"\x05after\x18\x03 \x01(\x04R\x05after\x12 \n" +
+	"\boutdates\x18\x04 \x03(\tB\x04\x90\xb5\x18\fR\boutdates\"6\n" +
 	"\fForgetVolume\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"6\n" +
