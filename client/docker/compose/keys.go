@@ -42,6 +42,8 @@ type key struct {
 	usual string
 	// restricts is set if the key, or its short form, closes something that is open without a value.
 	restricts bool
+	// source is set if the key, or its short form, has the source of a mount.
+	source pathSpan
 
 	short  func(*reader, *node) *node // expands a text in place of an object, or of a list of texts
 	listed bool                       // a list of names may stand for named objects
@@ -178,12 +180,13 @@ func networkKeys() []key {
 
 func volumeKeys() []key {
 	k := key{shape: objects, short: shortVolume, finish: finishVolume, identity: byTarget, unique: byTarget}
+	k.source = beforeTarget
 	k.keys = rows(
-		noted("type", "volume, bind or tmpfs"), plain("source target read_only"),
+		noted("type", "volume, bind or tmpfs"), each("source", key{source: wholeText}), plain("target read_only"),
 		noted("consistency", "has no effect on Linux"),
 		nest("bind", plain("propagation create_host_path"), noted("recursive", "only enabled"),
 			needless("selinux", "files are not relabelled")),
-		nest("volume", plain("nocopy subpath"), shaped(pairs, "labels")),
+		nest("volume", plain("nocopy"), each("subpath", key{source: wholeText}), shaped(pairs, "labels")),
 		nest("tmpfs", plain("size mode")),
 		refuse("image", "an image cannot be mounted"),
 	)

@@ -74,6 +74,7 @@ type reader struct {
 	unsetUses    int                              // of variables without a value, so far
 	values, text int                              // used so far
 	reading      string                           // the key of the service that is being read
+	gaps         []gap                            // the empty variables of the last interpolated text
 	restricting  bool                             // the text that is being read is of a key that restricts
 	skipsBuild   map[string]bool                  // the services whose key build is ignored
 	deferred     map[string]Problems              // by service; see refuseIfActive

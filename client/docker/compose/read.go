@@ -65,7 +65,12 @@ func (r *reader) refuseShape(y *element, at Place, wanted string) {
 func (r *reader) readTextOf(k key, y *element, at Place) *node {
 	r.restricting = k.restricts
 	defer func() { r.restricting = false }()
-	return r.readText(y, at)
+	r.gaps = nil
+	n := r.readText(y, at)
+	if n != nil && k.source != nil {
+		r.refuseGaps(n, k.source)
+	}
+	return n
 }
 
 func (r *reader) readText(y *element, at Place) *node {
@@ -261,7 +266,11 @@ func (r *reader) readPairs(k key, y *element, at Place) *node {
 	}
 	for _, e := range r.entries(y, at, 0) {
 		at := at.child(e.name, e.line)
-		v := r.read(key{restricts: k.name == "driver_opts" && isHostBinding(e.name)}, e.value, at)
+		option := key{restricts: k.name == "driver_opts" && isHostBinding(e.name)}
+		if k.name == "driver_opts" && e.name == "device" {
+			option.source = afterServer
+		}
+		v := r.read(option, e.value, at)
 		if v == nil {
 			v = &node{Place: at}
 		}

@@ -37,6 +37,7 @@ var operatorSyntax = regexp.MustCompile(`^:?[-?]`)
 // interpolate replaces $NAME and ${NAME…} in a text. $$ is a dollar sign, and so is a $ that no name follows.
 func (r *reader) interpolate(text string, at Place) (string, bool) {
 	var out strings.Builder
+	r.gaps = nil
 	for {
 		before, rest, found := strings.Cut(text, "$")
 		out.WriteString(before)
@@ -59,6 +60,10 @@ func (r *reader) interpolate(text string, at Place) (string, bool) {
 		}
 		if !r.spend(at, 0, len(value)) {
 			return "", false
+		}
+		if value == "" {
+			use := strings.Trim(rest[:len(rest)-len(text)], "{}")
+			r.gaps = append(r.gaps, gap{offset: out.Len(), name: nameAt(use), meant: use != nameAt(use)})
 		}
 		out.WriteString(value)
 	}

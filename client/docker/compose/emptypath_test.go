@@ -1,0 +1,5 @@
+package compose_test
+
+import "testing"
+
+func TestEmptyVariablesDoNotWidenMounts(t *testing.T) { runScript(t, "testdata/emptypath.txt") }
