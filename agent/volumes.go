@@ -152,7 +152,7 @@ func (v *Volumes) checkData(t model.Task) error {
 				"or run `swarmnet volume forget %[1]s` on a manager to start empty", u.Name)
 		}
 	}
-	return nil
+	return v.checkNotInDocker(t)
 }
 
 func (v *Volumes) sizes(ctx context.Context, names []string) map[string]uint64 {

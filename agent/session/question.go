@@ -101,6 +101,12 @@ func (s *Session) fill(ctx context.Context, a *pb.Answer, q *pb.Question) error 
 	case q.GetVolumeSizes() != nil && cfg.VolumeSizes != nil:
 		sizes := cfg.VolumeSizes(ctx, q.GetVolumeSizes().GetNames())
 		a.What = &pb.Answer_VolumeSizes{VolumeSizes: &pb.VolumeSizes{Sizes: sizes}}
+	case q.GetDockerVolumes() != nil:
+		found := &pb.DockerVolumes{}
+		if cfg.DockerVolumes != nil {
+			found.Dirs = cfg.DockerVolumes(ctx, q.GetDockerVolumes().GetNames())
+		}
+		a.What = &pb.Answer_DockerVolumes{DockerVolumes: found}
 	default:
 		return errors.New("its daemon does not know the question: does it run the same version?")
 	}

@@ -71,6 +71,8 @@ type Config struct {
 	Floating func(context.Context, model.FloatingSpec) (*pb.FloatingAnswer, error)
 	// VolumeRecord takes a decision of the managers about a volume of the node. It may be nil.
 	VolumeRecord func(model.VolumeCopy)
+	// DockerVolumes answers the question of that name. It may be nil.
+	DockerVolumes func(ctx context.Context, names []string) map[string]string
 	// VolumeSizes answers the question of that name. It may be nil.
 	VolumeSizes func(ctx context.Context, names []string) map[string]uint64
 	// Binds examines the sources of bind mounts, and passes its reports to Session.Bind. It may be nil.

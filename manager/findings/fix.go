@@ -118,6 +118,9 @@ func (in Input) fix(s model.Service, t *model.Task, why model.Cause) string {
 	case model.CauseVolumeLost:
 		return cmp.Or(why.Advice, "mount the volume's disk; or "+
 			command("swarmnet", "volume", "forget", cmp.Or(why.Subject, "VOLUME"))+" lets the task start empty")
+	case model.CauseInDocker:
+		return "copy Docker's volume with the command in the message; or " +
+			command("swarmnet", "volume", "create", cmp.Or(why.Subject, "VOLUME")) + " on that node lets the task start empty"
 	case model.CauseNetworkFull, model.CauseAwaitsNode, model.CauseAwaitsUser, model.CauseVolumeMoves,
 		model.CauseUnmounted:
 		return why.Advice

@@ -67,8 +67,7 @@ func (c *statusBuilder) explainStart(sl *slot, t *model.Task) {
 		c.addTaskProblem(t, t.Status.Message, why, asFailure)
 	case why.Code == model.CauseSecondWriter:
 		c.addWriterProblem(t, why)
-	case t.Status.State == model.TaskPreparing && (why.SlotWaits() || why.Code == model.CauseVolumeLost ||
-		why.Code == model.CauseUnmounted):
+	case t.Status.State == model.TaskPreparing && t.Status.HeldUp():
 		// Its node holds it back, for a user's decision or a missing volume. Nodes send no advice, so OrFrom parses
 		// that from the message.
 		why.Advice = model.Cause{}.OrFrom(t.Status.Message).Advice

@@ -91,9 +91,8 @@ func (l Launcher) checkVolumes(ctx context.Context, t model.TaskSpec) error {
 				"%[3]s`, restore a backup with `swarmnet volume import --activate`, or choose another project "+
 				"name with -p", name, node, here)
 		}
-		if dir := checked.GetInDocker()[name]; dir != "" {
-			return fmt.Errorf("volume %s is empty, but Docker has data of that name on %s: stop Docker's project, and "+
-				"run `tar -C %s -c . | swarmnet volume import %[1]s` there; or remove Docker's volume", name, here, dir)
+		if dir := checked.GetInDocker()[name]; dir != "" { // a node of the previous release does not refuse it
+			return model.InDockerError(name, here, dir)
 		}
 	}
 	return err

@@ -18,5 +18,8 @@ func VolumeDir(ctx context.Context, socket, name string) string {
 	if err == nil || errors.Is(err, errNotFound) {
 		return volume.Mountpoint
 	}
-	return filepath.Join(model.DockerVolumes, name, "_data")
+	return DefaultVolumeDir(name)
 }
+
+// DefaultVolumeDir returns the directory of a volume in an engine with the default data directory.
+func DefaultVolumeDir(name string) string { return filepath.Join(model.DockerVolumes, name, "_data") }

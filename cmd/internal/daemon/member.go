@@ -166,6 +166,7 @@ func (m *member) agentConfig() agent.Config {
 
 		GossipProbeInterval: cfg.GossipProbeInterval,
 		RemoveVolumes:       m.d.removeAnonymousVolumes,
+		DockerVolumes:       m.d.volumesOnlyInDocker,
 		WhyNoSession:        m.whyNoSession,
 	}
 }

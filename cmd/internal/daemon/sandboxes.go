@@ -41,6 +41,9 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 	if err := checkHasData(ctx, a, spec.Task); err != nil {
 		return nil, err
 	}
+	if err := s.d.checkNotInDocker(ctx, spec.Task); err != nil {
+		return nil, err
+	}
 	id := containerid.New()
 	if spec.Name == "" {
 		spec.Name = s.d.generatedNames.reserve(id, s.d.local.Read)

@@ -6,15 +6,12 @@ import (
 	"os"
 	"slices"
 	"sync"
-	"time"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/local"
-	"github.com/swarmnet/swarmnet/client/plugins/docker"
-	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
@@ -138,7 +135,7 @@ func (s imagesServer) CheckVolumes(ctx context.Context, req *pb.VolumeNames) (*p
 	needs, managerAnswered := a.Volumes().Needs(ctx, req.GetNames()...)
 	out := &pb.CheckVolumesResponse{Warnings: needs.GetWarnings(), Writers: volumeWriters(a, req.GetNames())}
 	out.CurrentOn = needs.GetCurrentOn() // the node with the current data, for each volume that is outdated here
-	out.InDocker = s.volumesOnlyInDocker(ctx, req.GetNames())
+	out.InDocker = s.d.volumesOnlyInDocker(ctx, req.GetNames())
 	if !managerAnswered {
 		for _, name := range req.GetNames() {
 			out.Warnings = append(out.Warnings,
@@ -176,32 +173,6 @@ func (s *localServer) checkStillHasData(ctx context.Context, ref string) error {
 		return err
 	}
 	return checkHasData(ctx, a, sb.Spec.Task)
-}
-
-// volumesOnlyInDocker returns the directories of Docker's volumes that have files, while this node's volumes of the
-// same name have none.
-func (s imagesServer) volumesOnlyInDocker(ctx context.Context, names []string) map[string]string {
-	if s.d.cfg.DockerSocket == dockerOff {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	dirs := map[string]string{}
-	for _, name := range names {
-		if model.ValidateVolumeName(name) != nil {
-			continue
-		}
-		options, _ := s.d.containers.VolumeOptions(name)
-		// A volume with a device has its files there.
-		if options.Device != "" || s.d.containers.VolumeHasFiles(name) {
-			continue
-		}
-		dir := docker.VolumeDir(ctx, s.d.cfg.DockerSocket, name)
-		if hostpath.State(dir) == model.BindFilled {
-			dirs[name] = dir
-		}
-	}
-	return dirs
 }
 
 func (s imagesServer) RemoveVolume(ctx context.Context, req *pb.ObjectRef) (*pb.RemoveVolumeResponse, error) {

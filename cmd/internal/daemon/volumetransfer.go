@@ -183,7 +183,13 @@ func (s transferServer) ImportVolume(stream pb.Transfer_ImportVolumeServer) erro
 func (s transferServer) checkImport(a *agent.Agent, start *pb.ImportVolumeStart) error {
 	name := start.GetName()
 	report, _ := a.Volumes().Report(name)
-	switch user := activeVolumeUser(a, name, func(model.Sandbox, bool) bool { return true }); {
+	// A task that waits for this import, because Docker has the data, has not created the volume.
+	_, statErr := os.Lstat(s.d.containers.VolumePath(name))
+	counts := func(sb model.Sandbox, _ bool) bool {
+		mayAwaitImport := errors.Is(statErr, os.ErrNotExist) && sb.ServiceID != "" && sb.State != model.SandboxRunning
+		return !mayAwaitImport || s.d.volumesOnlyInDocker(context.Background(), []string{name})[name] == ""
+	}
+	switch user := activeVolumeUser(a, name, counts); {
 	case user != "":
 		return status.Errorf(codes.FailedPrecondition, "volume %s is used by %s: stop that first", name, user)
 	case start.GetGeneration() != 0 && report.Generation >= start.GetGeneration():
