@@ -61,7 +61,8 @@ func TestContainersKeepTheRecordedCopy(t *testing.T) {
 
 	t.Log("writers whose constraints exclude each other")
 	c.sh("n1", createWitness+" --name left -v own:/data --constraint node.hostname==n2")
-	c.sh("n1", createWitness+" --name right -v own:/data 2>&1"+onN3, "cannot share volume own")
+	c.sh("n1", createWitness+" --name right -v own:/data --label swarmnet.per-node-volumes=true 2>&1"+onN3,
+		"cannot share volume own")
 	c.hasCopies("own", "n2=current n3=current")
 }
 

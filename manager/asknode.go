@@ -72,6 +72,16 @@ func (m *Manager) VolumeSizes() (sizes controlapi.SizesFunc, done func()) {
 	}, done
 }
 
+// DockerVolumes returns a function that asks a node about Docker's volumes. done closes its connections.
+func (m *Manager) DockerVolumes() (find controlapi.DockerVolumesFunc, done func()) {
+	ask, done := m.askNodes()
+	return func(ctx context.Context, n model.Node, names []string) (map[string]string, error) {
+		q := &pb.Question_DockerVolumes{DockerVolumes: &pb.VolumeNames{Names: names}}
+		a, err := ask(ctx, n, &pb.Question{What: q})
+		return a.GetDockerVolumes().GetDirs(), err
+	}, done
+}
+
 // NodePaths returns a function that asks a node about paths. done closes its connections.
 func (m *Manager) NodePaths() (find controlapi.PathsFunc, done func()) {
 	ask, done := m.askNodes()

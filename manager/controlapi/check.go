@@ -25,7 +25,7 @@ func (s *Server) CheckChanges(stream pb.Control_CheckChangesServer) error {
 	if err != nil {
 		return err
 	}
-	trial, out := New(newTrialBackend(s.b, v)), &pb.CheckChangesResponse{}
+	trial, out := New(&trialBackend{s.b, v}), &pb.CheckChangesResponse{}
 	trial.onlyChecks, trial.budget.ledger = true, s.budget.forTrial(s.b.View)
 	for i := uint32(0); len(out.Refused) < maxRefused; i++ {
 		req, err := stream.Recv()
@@ -72,15 +72,14 @@ type trialBackend struct {
 	v *state.State
 }
 
-func newTrialBackend(b Backend, v *state.State) Backend {
-	trial := &trialBackend{b, v}
-	if asker, ok := b.(portAsker); ok {
-		return struct {
-			Backend
-			portAsker
-		}{trial, asker}
+// askerOf returns a backend's means to ask nodes. A trial has those of the real backend, so it must only ask questions
+// that change nothing.
+func askerOf[T any](b Backend) (asker T, ok bool) {
+	if trial, isTrial := b.(*trialBackend); isTrial {
+		b = trial.Backend
 	}
-	return trial
+	asker, ok = b.(T)
+	return asker, ok
 }
 
 func (b *trialBackend) View() *state.State              { return b.v }

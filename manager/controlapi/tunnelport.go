@@ -75,7 +75,7 @@ func publishesUDP(ports []model.PortSpec, port uint16) bool {
 // askForPort returns the user of a UDP port on the first node that has one, or "". A node that is down or silent is
 // skipped. It reports the port as a failure later.
 func (s *Server) askForPort(ctx context.Context, v *state.State, port uint16) string {
-	asker, ok := s.b.(portAsker)
+	asker, ok := askerOf[portAsker](s.b)
 	if !ok {
 		return ""
 	}

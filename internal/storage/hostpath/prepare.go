@@ -27,6 +27,7 @@ func (w *Watcher) Find(req *pb.FindPathsRequest) *pb.NodePaths {
 		r := w.examine(path, false, withoutRest, mounts, sendIfChanged)
 		details := &pb.PathDetails{
 			Special: r.State == model.BindSpecial, Storage: r.Storage, Remote: r.Remote, LeftFor: r.LeftFor,
+			OnlyPlaceholders: hasOnlyPlaceholders(path),
 		}
 		if !r.Chosen.IsZero() {
 			details.Chosen = timestamppb.New(r.Chosen)
