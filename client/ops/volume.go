@@ -85,3 +85,11 @@ func PruneVolumes(ctx context.Context, api pb.ImagesClient, all bool, pass func(
 	}
 	return deleted, err
 }
+
+// ListHolds returns the mounts whose data keeps the slots of some services, or of all, on their nodes.
+func ListHolds(ctx context.Context, c pb.ControlClient, services []string) ([]*pb.Hold, error) {
+	return allPages(func(token string) ([]*pb.Hold, string, error) {
+		r, err := c.ListHolds(ctx, &pb.ListHoldsRequest{PageSize: pageSize, PageToken: token, Services: services})
+		return r.GetHolds(), r.GetNextPageToken(), err
+	})
+}

@@ -56,7 +56,12 @@ func (p *Plan) noteSkippedJobs() {
 	var names []string
 	for _, s := range p.services {
 		finished := s.Spec.Mode.IsJob() && s.old != nil && s.old.Status.Converged
-		if finished && !replacesTasks(s.old.Spec, s.Spec) && s.Spec.Replicas == s.old.Spec.Replicas {
+		if !finished {
+			continue
+		}
+		same := s.Spec
+		same.Task.Placement.Constraints = s.old.Spec.Task.Placement.Constraints // new ones do not run it again
+		if !replacesTasks(s.old.Spec, same) && s.Spec.Replicas == s.old.Spec.Replicas {
 			names = append(names, s.Spec.Name)
 		}
 	}

@@ -24,7 +24,7 @@ func (a *app) serviceCmd() *cobra.Command {
 	cmd := group(&cobra.Command{Use: "service", Short: "Manage services"})
 	cmd.AddCommand(a.serviceCreateCmd(), a.serviceLsCmd(), a.serviceInspectCmd(), a.servicePsCmd(), a.serviceScaleCmd(), a.serviceUpdateCmd(),
 		a.serviceRollbackCmd(), a.serviceRmCmd(), a.serviceLogsCmd(), a.servicePoliciesCmd(), a.servicePolicyCmd(),
-		a.serviceReleaseCmd(), a.serviceRebalanceCmd(), a.serviceRunCmd())
+		a.serviceHoldsCmd(), a.serviceReleaseCmd(), a.serviceRebalanceCmd(), a.serviceRunCmd())
 	return cmd
 }
 

@@ -25,8 +25,8 @@ ends the wait: the replica starts on another node, with an imported copy if ther
 an empty volume. With --node, it starts on the copy that this node has, which becomes the current one.
 Replicas that share its volumes go with it, and also leave their other volumes.
 
-The volume on the old node is not removed. If that node is only cut off, its task keeps running until
-it returns.`,
+The volume on the old node becomes outdated, and is not removed. If that node is only cut off, its task
+keeps running until it returns.`,
 		Example: "  swarmnet service release pg.1\n  swarmnet service release --node n2 pg.1",
 		Args:    atLeast("SERVICE.SLOT"), ValidArgsFunction: a.complete(0, waitingSlots),
 	}

@@ -45,7 +45,7 @@ it, a folder is created on one node, and a small read-only file is sent as a con
 with the data of any writable bind, and anonymous volumes outlive their tasks. A stack keeps --compose
 in later deploys, unless you pass --compose=false.
 
-A job runs again if it has changed or failed, or with --rerun-jobs.
+A job runs again if it has failed or changed in more than its constraints, or with --rerun-jobs.
 
 With --build, your own docker or podman first builds the services that have the key build, for the
 platforms of their nodes. The images are loaded into the cluster, so no registry is needed.
