@@ -26,7 +26,7 @@ func TestContainersDoNotStartWithoutTheirData(t *testing.T) {
 		mkdir /run/one /run/two; touch /run/one/photo /run/two/.gitkeep`)
 	const deploy, inDocker = "swarmnet stack deploy -c stack.yml shop", "Docker has data of that name on n2"
 	c.types(1, "CHECKOUT=one "+deploy+" --dry-run", inDocker)
-	c.types(1, "swarmnet --node n2 run --rm --dns 192.0.2.254 -v shop_data:/data localhost/app true", inDocker)
+	c.types(125, "swarmnet --node n2 run --rm --dns 192.0.2.254 -v shop_data:/data localhost/app true", inDocker)
 	refusal := c.types(1, "CHECKOUT=one "+deploy, inDocker)
 	c.do("n2", strings.Split(refusal, "`")[1])
 	c.types(0, "CHECKOUT=one "+deploy+"; swarmnet exec shop_db.1 cat /data/f; swarmnet service holds", "orders", "shop_data")
