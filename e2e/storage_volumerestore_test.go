@@ -44,7 +44,7 @@ func TestContainersComeBackFromImportedVolumes(t *testing.T) {
 	s.run(0, "swarmnet volume export --node n2 data | tar x ./starts ./later; test $(cat starts) = n2")
 
 	t.Log("a rollback finds its volume")
-	const toNewVolume = "swarmnet service update --mount-add src=new,dst=/files other\n"
+	const toNewVolume = "swarmnet service update --mount-rm /files --mount-add src=new,dst=/new other\n"
 	const leftByTasks = "until swarmnet --node n3 volume ls | grep -q 'for a rollback'; do sleep 0.1; done\n"
 	s.run(0, toNewVolume+leftByTasks+`swarmnet --node n3 volume prune -af
 		swarmnet service rollback other; swarmnet exec other.1 ls /files/saved`)

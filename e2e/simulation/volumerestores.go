@@ -135,6 +135,7 @@ func (s *schedule) switchAndRollBack() {
 	s.note("%s gets a new volume", v.Spec.Name)
 	v.Spec.Task.Mounts = slices.Clone(v.Spec.Task.Mounts)
 	v.Spec.Task.Mounts[0].Source = sparePrefix + model.ShortID(s.id("volume"))
+	v.Spec.Task.Mounts[0].Target += "-new" // an empty volume at the same path would be refused
 	api, ctx := s.api()
 	req := &pb.UpdateServiceRequest{Ref: string(v.ID), Spec: wire.ServiceSpecToProto(v.Spec)}
 	s.allowingSplit(req.GetSpec(), func() (*pb.Service, error) { return api.UpdateService(ctx, req) })
