@@ -50,7 +50,8 @@ func (n *describer) describe() model.NodeDescription {
 		GossipPubKey: n.key.Public().(ed25519.PublicKey),
 		Balancer:     n.cfg.Balancing.String(), BalancerWhy: n.cfg.Balancing.Why(), Features: n.cfg.Features,
 		FeatureLevel: version.FeatureLevel, Controllers: n.cfg.Workloads.Cgroup.Controllers(),
-		Containerd: n.describeContainerd(), OutboundOnly: n.cfg.OutboundOnly, CDIDevices: n.devices.describe(),
+		DockerStore: n.cfg.DockerStore,
+		Containerd:  n.describeContainerd(), OutboundOnly: n.cfg.OutboundOnly, CDIDevices: n.devices.describe(),
 	}
 	if n.cfg.LocalVTEP != n.cfg.VTEP { // behind NAT
 		d.LocalAddr = n.cfg.LocalVTEP

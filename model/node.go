@@ -107,6 +107,8 @@ type NodeDescription struct {
 	CloudAddr netip.Addr `json:",omitzero"`
 	// RoundTrip is about the shortest round trip of its session with a manager, or 0 if that affects no timeout.
 	RoundTrip time.Duration `json:",omitzero"`
+	// DockerStore is set if the host had a Docker engine, or volumes of one, when its daemon started.
+	DockerStore bool `json:",omitzero"`
 	// CDIDevices are the sorted names of its devices in the Container Device Interface, at most MaxCDIDevices.
 	CDIDevices []string `json:",omitempty"`
 	// Links are the possible parents of macvlan networks. Parents has those that its config-only networks name.

@@ -242,6 +242,23 @@ func TestAVolumeInDockersStoreIsNotStartedEmpty(t *testing.T) {
 	c.store(global, "of that name on third")
 }
 
+func TestADockerHostThatIsAwayGetsAWarning(t *testing.T) {
+	c := newDataCluster(t)
+	for _, name := range []string{"idle", "third"} {
+		n, _ := c.s.Node(nodeID(name))
+		n.Description.DockerStore = name == "third"
+		c.apply(state.OpenSession{Node: n.ID, Manager: n.Status.Manager, Description: n.Description},
+			state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.Status.Manager})
+		spec := wire.ServiceSpecToProto(mounting(name, "", name+":/data"))
+		created, err := c.api.CreateService(t.Context(), &pb.CreateServiceRequest{Spec: spec})
+		c.wants("")(created, err)
+		said := strings.Join(created.GetStatus().GetWarnings(), "; ")
+		if strings.Contains(said, "cannot be asked whether Docker") != n.Description.DockerStore {
+			t.Errorf("while %s is away: %q", name, said)
+		}
+	}
+}
+
 func TestWritersOfAVolumeMustBeAbleToMeet(t *testing.T) {
 	c := newDataCluster(t)
 	c.store(mounting("app", "new", "data:/data"), "")

@@ -2,6 +2,7 @@ package controlapi
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -27,12 +28,13 @@ type dockerAsker interface {
 }
 
 // checkNotInDocker refuses a spec that would begin with an empty volume, although Docker has data of that name on a
-// node. old is nil for a new service. A node that does not answer is skipped: it holds back a task that it gets later.
-func (s *Server) checkNotInDocker(ctx context.Context, v *state.State, spec model.ServiceSpec, old *model.ServiceSpec) error {
+// node. old is nil for a new service. It warns of a node with Docker that does not answer.
+func (s *Server) checkNotInDocker(ctx context.Context, v *state.State, spec model.ServiceSpec, old *model.ServiceSpec,
+) (warnings []string, _ error) {
 	names := volumeplacement.In(v).NewVolumes(spec, old)
 	asker, ok := askerOf[dockerAsker](s.b)
 	if !ok || len(names) == 0 {
-		return nil
+		return nil, nil
 	}
 	ask, done := asker.DockerVolumes()
 	defer done()
@@ -42,7 +44,11 @@ func (s *Server) checkNotInDocker(ctx context.Context, v *state.State, spec mode
 	dirs := map[model.NodeID]map[string]string{}
 	fanout.Ask(ctx, s.b.View, nodes, fanout.Limits{Timeout: dockerTimeout, Retry: fanout.Briefly},
 		func(ctx context.Context, n model.Node) (map[string]string, error) { return ask(ctx, n, names[n.ID]) },
-		func(n model.Node, found map[string]string, _ error) { dirs[n.ID] = found })
+		func(n model.Node, found map[string]string, err error) {
+			if err == nil {
+				dirs[n.ID] = found
+			}
+		})
 	allows := spec.Task.Placement.Matcher()
 	slices.SortFunc(nodes, func(a, b model.Node) int { return strings.Compare(a.Name(), b.Name()) })
 	isExcluded := func(n model.Node) bool { return !allows(n) }
@@ -50,12 +56,18 @@ func (s *Server) checkNotInDocker(ctx context.Context, v *state.State, spec mode
 	for _, n := range allowedFirst {
 		for _, name := range names[n.ID] {
 			if dir := dirs[n.ID][name]; dir != "" {
-				return status.Error(codes.FailedPrecondition, model.InDockerError(name, n.Name(), dir).Error()+
+				return nil, status.Error(codes.FailedPrecondition, model.InDockerError(name, n.Name(), dir).Error()+
 					otherDockerNodes(nodes, dirs, n, name))
 			}
 		}
 	}
-	return nil
+	for n := range v.Shared().Nodes() {
+		if _, answered := dirs[n.ID]; !answered && n.Description.DockerStore && names[n.ID] != nil {
+			return []string{fmt.Sprintf("volume %s starts empty, and node %s cannot be asked whether Docker has data of "+
+				"that name: if it has, scale %s to 0 and import that data", names[n.ID][0], n.Name(), spec.Name)}, nil
+		}
+	}
+	return nil, nil
 }
 
 // otherDockerNodes names the nodes besides first on which Docker has data of a volume, because theirs may be newer.

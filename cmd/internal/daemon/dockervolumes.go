@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -42,6 +43,18 @@ func (d *daemon) volumesOnlyInDocker(ctx context.Context, names []string) map[st
 		}
 	}
 	return dirs
+}
+
+// hasDockerStore reports whether the host may have volumes of Docker: it has an engine's socket, or a volume in the
+// default place.
+func (c Config) hasDockerStore() bool {
+	if c.DockerSocket == dockerOff {
+		return false
+	}
+	_, err := os.Stat(c.DockerSocket)
+	hasEngine := err == nil && !c.servesDockerSocket()
+	volumes, _ := filepath.Glob(docker.DefaultVolumeDir("*")) // the pattern is valid
+	return hasEngine || len(volumes) > 0
 }
 
 // servesDockerSocket reports whether Docker's socket leads to this daemon, which knows nothing of Docker's volumes.

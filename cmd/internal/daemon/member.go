@@ -167,6 +167,7 @@ func (m *member) agentConfig() agent.Config {
 		GossipProbeInterval: cfg.GossipProbeInterval,
 		RemoveVolumes:       m.d.removeAnonymousVolumes,
 		DockerVolumes:       m.d.volumesOnlyInDocker,
+		DockerStore:         cfg.hasDockerStore(),
 		WhyNoSession:        m.whyNoSession,
 	}
 }

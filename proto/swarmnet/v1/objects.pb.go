@@ -1624,7 +1624,9 @@ type NodeDescription struct {
 	// Option "parent" of the node's config-only networks, by their names.
 	Parents map[string]string `protobuf:"bytes,45,rep,name=parents,proto3" json:"parents,omitempty" protobuf_key:"bytes,1,opt,name=key" protobuf_val:"bytes,2,opt,name=value"`
 	// Private address of the node's uplink in a cloud. Only daemons of level 10 report it, and nothing uses it.
-	CloudAddr     []byte `protobuf:"bytes,46,opt,name=cloud_addr,json=cloudAddr,proto3" json:"cloud_addr,omitempty"`
+	CloudAddr []byte `protobuf:"bytes,46,opt,name=cloud_addr,json=cloudAddr,proto3" json:"cloud_addr,omitempty"`
+	// The host had a Docker engine, or volumes of one, when its daemon started.
+	DockerStore   bool `protobuf:"varint,52,opt,name=docker_store,json=dockerStore,proto3" json:"docker_store,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1881,6 +1883,13 @@ func (x *NodeDescription) GetCloudAddr() []byte {
 		return x.CloudAddr
 	}
 	return nil
+}
+
+func (x *NodeDescription) GetDockerStore() bool {
+	if x != nil {
+		return x.DockerStore
+	}
+	return false
 }
 
 // HostLink is an Ethernet interface of a host.
@@ -9964,8 +9973,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\favailability\x18\x04 \x01(\x0e2\x19.swarmnet.v1.AvailabilityR\favailability\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xd3\n" +
-	"\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\x80\v\n" +
 	"\x0fNodeDescription\x12\x1a\n" +
 	"\bhostname\x18\x01 \x01(\tR\bhostname\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\tR\aversion\x12\x0e\n" +
@@ -10007,7 +10015,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\aparents\x18- \x03(\v2).swarmnet.v1.NodeDescription.ParentsEntryB\b\x90\xb5\x18\x06\x98\xb5\x18\x01R\aparents\x12'\n" +
 	"\n" +
 	"cloud_addr\x18. \x01(\fB\b\x90\xb5\x18\n" +
-	"\x98\xb5\x18\x01R\tcloudAddr\x1a:\n" +
+	"\x98\xb5\x18\x01R\tcloudAddr\x12+\n" +
+	"\fdocker_store\x184 \x01(\bB\b\x90\xb5\x18\f\x98\xb5\x18\x01R\vdockerStore\x1a:\n" +
 	"\fParentsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"I\n" +
