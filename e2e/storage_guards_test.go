@@ -11,13 +11,14 @@ const guardedStack = `services:
   db:
     image: localhost/app
     dns: 192.0.2.254
-    volumes: ["data:/data", "/run/$CHECKOUT:/uploads"]
+    volumes: ["/run/$CHECKOUT:/uploads", "data:/data"] # in the order into which Docker sorts them
     deploy: {placement: {constraints: [node.hostname==n2]}}
 volumes: {data: {}}
 `
 
 func TestContainersDoNotStartWithoutTheirData(t *testing.T) {
 	longContainers(t)
+	needContainers(t, "docker")
 	c := upForProjects(t, lab.Config{})
 	c.write(lab.Outside, "stack.yml", guardedStack)
 	// Without an answer from Docker, a node looks into its default store.
@@ -30,6 +31,12 @@ func TestContainersDoNotStartWithoutTheirData(t *testing.T) {
 	refusal := c.types(1, "CHECKOUT=one "+deploy, inDocker)
 	c.do("n2", strings.Split(refusal, "`")[1])
 	c.types(0, "CHECKOUT=one "+deploy+"; swarmnet exec shop_db.1 cat /data/f; swarmnet service holds", "orders", "shop_data")
+
+	t.Log("both clients finish an update of the constraints, which keeps the task")
+	c.do("n1", dockerAPI+`before=$(swarmnet service ps -q shop_db)
+		swarmnet service update --constraint-add node.hostname!=n8 shop_db
+		docker service update --no-resolve-image --constraint-add node.hostname!=n9 shop_db
+		test "$(swarmnet service ps -q shop_db)" = "$before"`)
 
 	t.Log("a second checkout is refused")
 	c.types(1, "CHECKOUT=two "+deploy, "shop_db would leave its data at /uploads")
