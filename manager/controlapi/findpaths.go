@@ -47,6 +47,11 @@ func (s *Server) FindPaths(ctx context.Context, req *pb.FindPathsRequest) (*pb.F
 	find, done := asker.NodePaths()
 	defer done()
 	req.Time = timestamppb.Now()
+	return s.askAboutPaths(ctx, find, nodes, req), nil
+}
+
+func (s *Server) askAboutPaths(ctx context.Context, find PathsFunc, nodes []model.Node,
+	req *pb.FindPathsRequest) *pb.FindPathsResponse {
 	out := &pb.FindPathsResponse{Nodes: map[string]*pb.NodePaths{}}
 	fanout.Ask(ctx, s.b.View, nodes,
 		fanout.Limits{Timeout: pathsTimeout, Retry: pathsTimeout},
@@ -62,5 +67,5 @@ func (s *Server) FindPaths(ctx context.Context, req *pb.FindPathsRequest) (*pb.F
 			}
 			out.Nodes[string(n.ID)] = found
 		})
-	return out, nil
+	return out
 }

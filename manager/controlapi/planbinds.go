@@ -84,7 +84,7 @@ func deployedService(m *pb.PlannedService) (scheduler.DeployedService, error) {
 // because only a node's session keeps its reports in order. A node that does not answer keeps its records.
 func (s *Server) draftWithReports(ctx context.Context, v *state.State, paths map[string]bool) *state.Draft {
 	d := state.NewDraft(v, time.Now())
-	asker, ok := s.b.(bindsAsker)
+	asker, ok := askerOf[bindsAsker](s.b)
 	if !ok || len(paths) == 0 {
 		return d
 	}

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/manager/volumeplacement"
 	"github.com/swarmnet/swarmnet/model"
@@ -85,7 +85,7 @@ func (s *Server) askAboutFolders(ctx context.Context, v *state.State, remounts [
 	defer done()
 	nodes := slices.Collect(filter(v.Nodes(), func(n model.Node) bool { return ids[n.ID] && isReady(n) }))
 	answers := folderFiles{}
-	for part := range slices.Chunk(slices.Sorted(maps.Keys(paths)), hostpath.MaxPaths) {
+	for part := range slices.Chunk(slices.Sorted(maps.Keys(paths)), limits.BindsInReport) {
 		for id, found := range s.askAboutPaths(ctx, find, nodes, &pb.FindPathsRequest{Paths: part}).GetNodes() {
 			if len(found.GetStates()) != len(part) || len(found.GetDetails()) != len(part) {
 				continue

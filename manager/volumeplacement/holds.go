@@ -191,6 +191,8 @@ func (r *Tier) isHeldByBinds(vt volumeTask, isKept func(model.Mount) bool) bool 
 	if vt.slot.Node != vt.Node || !slices.ContainsFunc(vt.Spec.Mounts, binds.MayHoldData) {
 		return false
 	}
+	vt.Task = new(*vt.Task) // its successor would get the present constraints
+	vt.Spec.Placement = vt.service.Spec.Task.Placement
 	key := tierKey{vt.Node, vt.SpecVersion, vt.slot.Used && !vt.slot.Released, vt.slot.LocalBinds != nil}
 	holds, known := r.bindHolds[key]
 	if !known {

@@ -13,7 +13,6 @@ import (
 	"github.com/swarmnet/swarmnet/client/plugins/docker"
 	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/model"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // volumesOnlyInDocker returns the directories of Docker's volumes that have files, while this node's volumes of the
