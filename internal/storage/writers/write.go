@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -68,7 +69,7 @@ func (w Write) String() string {
 	if w.Mount.Type == model.MountBind {
 		return w.Mount.Source
 	}
-	return "volume " + w.Mount.Source
+	return volumename.Of(w.Mount)
 }
 
 // Strict reports whether the write can be the reason for a Conflict.
