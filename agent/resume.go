@@ -34,9 +34,9 @@ type resumer struct {
 	// set is the one from disk. The status of each held task is reset to Assigned in it, so that the task starts anew
 	// instead of counting as failed.
 	set     model.AssignmentSet
-	hadData map[string]bool // by volume: whether it had data before the boot
-	holds   sync.Map        // by id, for each task that load has held: why it must not start, or "" once it may
-	refused atomic.Bool     // the managers have removed this node, or know another machine with its identity
+	reports map[string]model.VolumeReport // by volume: its last report before the boot
+	holds   sync.Map                      // by id, for each task that load has held: why it must not start, or "" once it may
+	refused atomic.Bool                   // the managers have removed this node, or know another machine with its identity
 }
 
 // holdReason returns the reason why a task must not start, or "". The bool reports whether load has held the task, even
@@ -59,7 +59,7 @@ func (r *resumer) load(workloads executor.Executor, volumes *Volumes) {
 		set = resume.WithStopped(set, before)
 	}
 	set.Tasks = maps.Clone(set.Tasks)
-	r.set, r.hadData = set, map[string]bool{}
+	r.set, r.reports = set, map[string]model.VolumeReport{}
 	for id, t := range set.Tasks {
 		pending := !t.Standalone() && t.Wanted() && t.Status.State < model.TaskRunning
 		pendingWithData := pending && t.Spec.HasData()
@@ -72,7 +72,9 @@ func (r *resumer) load(workloads executor.Executor, volumes *Volumes) {
 		set.Tasks[id] = t
 		r.holds.Store(id, awaitsManagerMessage)
 		for _, v := range t.Spec.LocalVolumes() {
-			r.hadData[v.Name] = volumes.inventory != nil && volumes.inventory.Entry(v.Name).HasData
+			if volumes.inventory != nil {
+				r.reports[v.Name] = volumes.inventory.Entry(v.Name).VolumeReport
+			}
 		}
 	}
 }
@@ -115,7 +117,7 @@ func (r *resumer) checkSafeToStart(t model.Task) error {
 		// The start would fail, and without a manager nobody replaces the task.
 		return errors.New("containerd does not answer")
 	}
-	return resume.CheckStorage(t, engine, r.hadData)
+	return resume.CheckStorage(t, engine, r.reports)
 }
 
 // onRemoved is called when the managers refuse this node. No task is resumed afterwards.

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
+	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -148,8 +149,8 @@ func (v *Volumes) storeRecord(c model.VolumeCopy) {
 func (v *Volumes) checkData(t model.Task) error {
 	for _, u := range t.Spec.LocalVolumes() {
 		if v.checksLostData.Load() && v.inventory.LacksData(u.Name) {
-			return model.CauseVolumeLost.Of(u.Name).Errorf("the data of volume %s is missing: mount its disk, "+
-				"or run `swarmnet volume forget %[1]s` on a manager to start empty", u.Name)
+			return model.CauseVolumeLost.Of(u.Name).Errorf("the data of %s is missing: mount its disk, "+
+				"or run `swarmnet volume forget %s` on a manager to start empty", volumename.In(t.Spec, u.Name), u.Name)
 		}
 	}
 	return v.checkNotInDocker(t)
@@ -177,4 +178,8 @@ func (v *Volumes) sizes(ctx context.Context, names []string) map[string]uint64 {
 }
 
 // reportNow passes the present state of an ended task's volumes to the session.
-func (v *Volumes) reportNow(t model.Task) {}
+func (v *Volumes) reportNow(t model.Task) {
+	if names := anonymousVolumes(t); names != nil && v.inventory != nil {
+		v.inventory.Recheck(names)
+	}
+}

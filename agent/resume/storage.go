@@ -2,18 +2,21 @@ package resume
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
+	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/model"
 )
 
 // CheckStorage returns an error if a task's data is missing, or if a slot writes to storage that other nodes may reach.
-// A user may have released that slot while the node was off. It may block on a network file system.
-func CheckStorage(t model.Task, volumes inventory.Store, hadData map[string]bool) error {
+// A user may have released that slot while the node was off. It may block on a network file system. reports
+// are those of the volumes before the boot.
+func CheckStorage(t model.Task, volumes inventory.Store, reports map[string]model.VolumeReport) error {
 	for _, m := range t.Spec.Mounts {
 		alone := model.TaskSpec{Mounts: []model.Mount{m}}
 		if !alone.HasData() || m.BindsDockerSocket() {
@@ -27,8 +30,13 @@ func CheckStorage(t model.Task, volumes inventory.Store, hadData map[string]bool
 				return err
 			}
 			files, err := os.ReadDir(dir)
-			if err != nil || len(files) == 0 && hadData[m.Source] && options.Device == "" {
-				return fmt.Errorf("the data of volume %s is missing", m.Source)
+			dispensable := m.Anonymous() && (m.Scratch() || reports[m.Source].Pristine)
+			if dispensable && errors.Is(err, os.ErrNotExist) {
+				continue
+			}
+			hadData := reports[m.Source].HasData && !dispensable
+			if err != nil || len(files) == 0 && hadData && options.Device == "" {
+				return fmt.Errorf("the data of %s is missing", volumename.Of(m))
 			}
 			path = cmp.Or(options.Device, dir)
 		}

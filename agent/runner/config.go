@@ -43,6 +43,8 @@ type Config struct {
 	// ReportData reports the mounts of a task that has ended, before its status is. So the managers know its last writes
 	// when they place the successor. It may be nil.
 	ReportData func(model.Task)
+	// Filler prepares the anonymous volumes of services. It may be nil.
+	Filler Filler
 	// Hears reports whether the kernel watcher is listening, so that changes in sandboxes arrive as events.
 	Hears func() bool
 	// Lease returns the start of a task's fencing lease as a time since the boot, or 0. If it is nil, there are no

@@ -39,6 +39,7 @@ func (r *runner) decide(want desired.Task, in task.Input) task.Output {
 			return task.Output{Status: st, Sandbox: true} // no action, and the sandbox stays
 		}
 	}
+	out = r.awaitFilling(out) // after the obstacles, because no predecessor may save a dump later
 	workload := in.Workload
 	// A task without a health check stays in the state starting until it listens on a port (see listening.go).
 	awaitsImagePort := in.NotListening &&

@@ -30,10 +30,11 @@ type Images interface {
 // imageFetch gets the image for one run of a task. It has its own goroutine, so that a download delays neither other
 // starts nor a stop.
 type imageFetch struct {
-	run    uint64      // the runner's currentRun for which it was started
-	login  model.Login // the registry's credentials
-	cancel context.CancelFunc
-	state  atomic.Pointer[task.Image]
+	run     uint64      // the runner's currentRun for which it was started
+	login   model.Login // the registry's credentials
+	cancel  context.CancelFunc
+	state   atomic.Pointer[task.Image]
+	volumes *volumeFill // nil unless the task has anonymous volumes
 }
 
 // ensureImage returns the state of a task's image, and fetches it while the task waits for its start.
@@ -57,14 +58,17 @@ func (r *runner) ensureImage(ctx context.Context, want desired.Task, workload ex
 		// Unless PullChosen is set, the node asks the registry whether the tag of an image that it has is still
 		// current. As in Docker, that happens only for services.
 		c.PullChosen = c.PullChosen || want.Standalone()
-		go r.fetchImage(ctx, f, c)
+		if r.fillsVolumes(want.Task) {
+			f.volumes = newVolumeFill()
+		}
+		go r.fetchImage(ctx, f, want.Task, c)
 	}
 	return *r.fetch.state.Load()
 }
 
 // fetchImage fetches the image and stores the progress in f. It retries after temporary failures of the registry, until
 // pullAttempts attempts in a row have downloaded nothing new.
-func (r *runner) fetchImage(ctx context.Context, f *imageFetch, c model.Container) {
+func (r *runner) fetchImage(ctx context.Context, f *imageFetch, t model.Task, c model.Container) {
 	storeState := func(state task.Image) {
 		if ctx.Err() == nil {
 			f.state.Store(&state)
@@ -86,6 +90,10 @@ func (r *runner) fetchImage(ctx context.Context, f *imageFetch, c model.Containe
 				storeState(task.Image{Missing: true, Progress: text})
 			}
 		})
+		if err == nil && f.volumes != nil {
+			r.fillVolumes(ctx, f.volumes, t, func() { storeState(task.Image{}) })
+			return
+		}
 		later, temporary := errors.AsType[*registry.LaterError](err)
 		if !temporary || idleAttempts >= pullAttempts {
 			storeState(task.Image{Err: err}) // the final result, which is a success if err is nil

@@ -68,12 +68,14 @@ type runner struct {
 	released     bool               // release has removed the task's network
 	cancelChecks context.CancelFunc // stops the health checks; nil: there are none
 
-	currentRun  uint64      // counts the starts of a standalone task; 0 for a service's task
-	fetch       *imageFetch // the download of its image
-	pathCheck   *pathCheck  // whether the file systems of its host paths answer
-	starts      startAttempts
-	stopRequest stopRequest
-	nodeTests   nodeTests
+	currentRun uint64      // counts the starts of a standalone task; 0 for a service's task
+	fetch      *imageFetch // the download of its image
+
+	volumesAdopted bool       // see adoptVolumes
+	pathCheck      *pathCheck // whether the file systems of its host paths answer
+	starts         startAttempts
+	stopRequest    stopRequest
+	nodeTests      nodeTests
 
 	// steadyAt is the time of the last step, if it found the task running steadily. Other goroutines read it: see
 	// isSteady.

@@ -130,6 +130,7 @@ func (r *runner) decideAndApply(ctx context.Context) error {
 		r.updateNetwork(ctx, want, s.netVersion)
 	}
 	r.attachResolver(want, workload)
+	r.adoptVolumes(ctx, want.Task, workload)
 	r.publishEndpoints(want, out.Row)
 	r.syncHealthChecks(ctx, want, workload, out)
 	staysRunning := want.Wanted() && want.Status.State == model.TaskRunning && out.Status.State == model.TaskRunning

@@ -87,6 +87,8 @@ type Engine struct {
 
 	chosen atomic.Pointer[string] // the snapshotter of the last request
 
+	fillings sync.Map // by volume: see lockFilling
+
 	dialing sync.Mutex
 	client  *client
 

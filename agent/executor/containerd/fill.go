@@ -9,6 +9,7 @@ import (
 
 	"github.com/containerd/continuity/fs"
 
+	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -46,14 +47,7 @@ func (s Spec) volumes() (map[string]volume, error) {
 }
 
 func aboutVolume(m model.Mount, err error) error {
-	return fmt.Errorf("%s: %w", volumeName(m), err)
-}
-
-func volumeName(m model.Mount) string {
-	if m.Unnamed() {
-		return "the volume on " + m.Target
-	}
-	return "volume " + m.Source
+	return fmt.Errorf("%s: %w", volumename.Of(m), err)
 }
 
 // filling returns the directory in the volume that receives the image's files first. If it exists, a crash has

@@ -47,6 +47,9 @@ func (cfg Config) InstallVolume(name string, labels map[string]string, staged st
 		if err := check(); err != nil {
 			return err
 		}
+		if err := cfg.forgetFilling(name); err != nil {
+			return err
+		}
 		if has, _ := cfg.VolumeOptions(name); len(labels) == 0 {
 			labels = has.Labels
 		}

@@ -20,6 +20,7 @@ import (
 // Config.Volumes has a directory for each named volume. Its other entries begin with a dot, which no name does.
 const (
 	optionsPrefix = ".options." // a file with the settings of a volume
+	fillingPrefix = ".filling." // a file that lists what images have given to an anonymous volume
 	taskPrefix    = ".task."    // see TaskDir
 	mountPrefix   = ".mount."   // a mount point for a container that is about to start
 	tmpfsPrefix   = ".tmpfs."   // the mount point of a volume in memory
@@ -179,7 +180,7 @@ func (cfg Config) RemoveVolume(name string) error {
 		if removedMeanwhile := errors.Is(err, os.ErrNotExist); err != nil && !removedMeanwhile {
 			return err
 		}
-		return os.RemoveAll(cfg.optionsFile(name))
+		return errors.Join(os.RemoveAll(cfg.optionsFile(name)), cfg.forgetFilling(name))
 	})
 }
 

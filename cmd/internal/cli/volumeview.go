@@ -44,13 +44,14 @@ type listedVolume struct {
 	local    *pb.Volume
 	nodeID   string
 	imported bool
+	pristine bool
 }
 
 func (a *app) nodeVolumes(ctx context.Context, name string, sizes bool) (out []listedVolume, err error) {
 	all, err := a.ops().Volumes(ctx, name, sizes)
 	for _, v := range all {
 		c := newVolumeCopy(v.GetReport(), v.GetUsers(), v.Size)
-		out = append(out, listedVolume{volumeCopy: c, name: v.GetName(), local: v})
+		out = append(out, listedVolume{volumeCopy: c, name: v.GetName(), local: v, pristine: v.GetReport().GetPristine()})
 	}
 	return out, err
 }
@@ -67,6 +68,7 @@ func (a *app) clusterVolumes(cmd *cobra.Command, name string, sizes bool) (out [
 		c.Node, c.State = v.GetNodeName(), v.GetState()
 		out = append(out, listedVolume{
 			volumeCopy: c, name: r.GetName(), nodeID: v.GetCopy().GetNode(), imported: r.GetImported(),
+			pristine: r.GetPristine(),
 		})
 	}
 	return out, err
@@ -77,13 +79,15 @@ type volumeRow struct {
 	NodeID                                                 string `json:",omitempty"`
 	// Imported is set for a copy from an archive that is not activated, and that no service has used.
 	Imported bool `json:",omitempty"`
+	// Pristine is set for an anonymous volume of a service that has no data.
+	Pristine bool `json:",omitempty"`
 }
 
 func (v listedVolume) row(now time.Time, noTrunc bool) volumeRow {
 	r := volumeRow{
 		Name: v.name, Mountpoint: v.local.GetPath(), UsedBy: truncate(strings.Join(v.UsedBy, ", "), 40, noTrunc),
 		Node: v.Node, NodeID: v.nodeID, State: v.State, LastWrite: ago(v.Written, now), Size: "N/A",
-		Imported: v.imported,
+		Imported: v.imported, Pristine: v.pristine,
 	}
 	if v.Writing {
 		r.LastWrite = "in use"

@@ -33,6 +33,16 @@ func AsCompose(s model.ServiceSpec) bool { return s.Labels[Compose] != "" }
 // PerNodeVolumes is "true" if the replicas of a service are meant to have different files on each node.
 const PerNodeVolumes = "swarmnet.per-node-volumes"
 
+// VolumeFiles is a label of a service's containers. It says whose files their anonymous volumes have, instead of merging
+// the changes of the image with those of the tasks.
+const VolumeFiles = "swarmnet.volume-files"
+
+// These are the values of VolumeFiles.
+const (
+	FilesOfImage  = "image"
+	FilesOfVolume = "volume"
+)
+
 const (
 	prefix       = "swarmnet."
 	serviceLabel = "swarmnet.service"
@@ -55,7 +65,7 @@ func (p Place) effective() []string {
 	case Service:
 		return []string{model.LabelDockerSocket, BindNode, RelativeBinds, Built, SharedBinds, Compose, PerNodeVolumes}
 	case Tasks:
-		return []string{model.LabelDockerSocket, writers.Label}
+		return []string{model.LabelDockerSocket, writers.Label, VolumeFiles}
 	case Volume:
 		return []string{writers.Label}
 	case Container:
@@ -92,6 +102,10 @@ func (p Place) Check(labels, stored map[string]string) error {
 
 // CheckService is Check for the labels of a service, of its tasks and of their volumes. old is its stored spec.
 func CheckService(s, old model.ServiceSpec) error {
+	files, isSet := s.Task.Labels[VolumeFiles]
+	if isSet && files != FilesOfImage && files != FilesOfVolume {
+		return fmt.Errorf("label %s cannot be %q: expected %s or %s", VolumeFiles, files, FilesOfImage, FilesOfVolume)
+	}
 	return cmp.Or(Service.Check(s.Labels, old.Labels), Tasks.Check(s.Task.Labels, old.Task.Labels),
 		Volume.Check(volumeLabels(s.Task), volumeLabels(old.Task)))
 }
@@ -107,12 +121,14 @@ func volumeLabels(t model.TaskSpec) map[string]string {
 }
 
 func (p Place) warning(label string) string {
-	known := slices.Concat(Settings(), Service.effective(), Container.effective())
+	known := slices.Concat(Settings(), Service.effective(), Container.effective(), []string{VolumeFiles})
 	switch {
 	case !slices.Contains(known, label):
 		return fmt.Sprintf("label %q is unknown and has no effect%s", label, spelling.Hint(label, known))
 	case label == writers.Label:
 		return fmt.Sprintf("label %s has no effect on %s: it is for volumes and containers", label, p)
+	case label == VolumeFiles:
+		return fmt.Sprintf("label %s has no effect on %s: it is for the containers of a service (labels)", label, p)
 	case slices.Contains(Container.effective(), label):
 		return fmt.Sprintf("label %s has no effect on %s: it is for standalone containers", label, p)
 	case p == Service:

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/swarmnet/swarmnet/internal/storage/filling"
 	"github.com/swarmnet/swarmnet/internal/timing/hang"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -20,15 +21,21 @@ type Store interface {
 	VolumeNames() ([]string, error)
 	VolumePath(name string) string
 	VolumeOptions(name string) (model.VolumeOptions, error)
+	VolumeFilling(name string) filling.Volume
 }
 
 // disk is the Disk of one step. When ctx has ended, its scans read only the top directory.
 type disk struct {
 	Store
-	ctx context.Context
+	ctx      context.Context
+	verdicts *verdicts // only a step has them
 }
 
 func (d disk) Names() ([]string, error) { return d.VolumeNames() }
+
+func (d disk) Pristine(name string, again, inUse bool) bool {
+	return d.verdicts.pristine(d.ctx, name, again, inUse)
+}
 
 // stat does not ask the server of a file system that is mounted on the volume, because that may hang.
 func (d disk) stat(name string, mask int) (st unix.Statx_t, err error) {

@@ -56,15 +56,20 @@ type Inventory struct {
 	stepping sync.Mutex
 	ledger   Ledger
 	unsaved  bool
-	send     func([]model.VolumeReport) // nil before Start
+	verdicts verdicts
 
-	mu   sync.Mutex // never held while the disk is read
-	uses Uses
+	mu       sync.Mutex // never held while the disk is read
+	uses     Uses
+	send     func([]model.VolumeReport)    // nil before Start
+	pristine map[string]model.VolumeReport // the last reports of those volumes
 }
 
 // Open reads the ledger of a store. Without one, the last writers are unknown.
 func Open(store Store, log *slog.Logger) *Inventory {
-	v := &Inventory{store: store, log: log, wake: make(chan struct{}, 1)}
+	v := &Inventory{store: store, log: log, wake: make(chan struct{}, 1), pristine: map[string]model.VolumeReport{}}
+	v.verdicts = verdicts{
+		store: store, done: v.poke, byName: map[string]*examination{}, slots: make(chan struct{}, examinationsAtOnce),
+	}
 	text, err := os.ReadFile(newerFile(store))
 	if err == nil {
 		err = json.Unmarshal(text, &v.ledger)
@@ -85,8 +90,10 @@ func (v *Inventory) Join(cluster model.ClusterID, self Identity) []model.NodeID 
 // Start passes the reports of all volumes to send, which gets all changes from then on.
 func (v *Inventory) Start(ctx context.Context, send func([]model.VolumeReport)) {
 	v.stepping.Lock()
+	v.mu.Lock()
 	v.send = send
-	send(v.ledger.Reports())
+	v.mu.Unlock()
+	v.publish(v.ledger.Reports())
 	v.stepping.Unlock()
 	v.step(ctx)
 }
@@ -113,14 +120,19 @@ func (v *Inventory) Run(ctx context.Context) {
 func (v *Inventory) step(ctx context.Context) {
 	v.stepping.Lock()
 	defer v.stepping.Unlock()
+	if v.send == nil { // Start takes the first step
+		return
+	}
 	v.mu.Lock()
 	uses := v.uses.Take()
 	v.mu.Unlock()
+	v.verdicts.listInUse(uses)
 	ctx, cancel := context.WithTimeout(ctx, scanTime)
 	defer cancel()
-	reports, changed := v.ledger.Step(disk{v.store, ctx}, uses, time.Now().UTC())
+	reports, changed := v.ledger.Step(disk{v.store, ctx, &v.verdicts}, uses, time.Now().UTC())
+	v.verdicts.prune(&v.ledger)
 	if reports != nil {
-		v.send(reports)
+		v.publish(reports)
 	}
 	if changed || v.unsaved {
 		err := v.save()
@@ -190,7 +202,7 @@ func (v *Inventory) Entry(name string) Entry {
 func (v *Inventory) LacksData(name string) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), scanTime)
 	defer cancel()
-	return v.settledEntry(name).LacksData(disk{v.store, ctx}, name)
+	return v.settledEntry(name).LacksData(disk{Store: v.store, ctx: ctx}, name)
 }
 
 // settledEntry returns the entry of a volume between two steps.

@@ -175,7 +175,7 @@ func TestVanishedDataIsALoss(t *testing.T) {
 		dir := t.TempDir()
 		n := start(t, dir+"/volumes")
 		n.write("../old/file")
-		old := disk{n.store, t.Context()}.Scan("../old").Newest
+		old := disk{Store: n.store, ctx: t.Context()}.Scan("../old").Newest
 		for !n.reports["data"].Written.After(old) {
 			n.mount("db")
 			n.write("data/file")

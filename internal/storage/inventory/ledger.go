@@ -22,6 +22,9 @@ type Disk interface {
 	// none.
 	Directory(name string) uint64
 	Scan(name string) Contents
+	// Pristine reports whether an anonymous volume is known to have no files of a task. Unless again is set, an earlier
+	// result may stand. inUse means that the volume has a writer.
+	Pristine(name string, again, inUse bool) bool
 }
 
 // Contents is the result of reading a volume's directories.
@@ -67,6 +70,9 @@ type Entry struct {
 	Moved bool `json:",omitzero"`
 	// Service is the last one that is known to have needed the volume.
 	Service string `json:",omitzero"`
+	Kind    Kind   `json:",omitzero"`
+	// Superseded is set if the copy has become current again after another one was, until a task starts on it.
+	Superseded bool `json:",omitzero"`
 }
 
 // Join records the node's identity, and returns the ids that the same machine has had in the cluster before.
@@ -115,21 +121,23 @@ func (l *Ledger) Step(d Disk, uses map[string]Use, now time.Time) (send []model.
 			continue
 		}
 		e := was.told(u)
+		// The managers must know from the start that a new anonymous volume has no data.
+		awaitsCreation := u.Kind >= KindAnonymous && u.Writer != "" && !u.Ended
 		switch {
 		case e.LacksData(d, name):
 			e = e.lost(stamp, now)
-		case stamp != 0:
+		case stamp != 0 || awaitsCreation:
 			e = e.next(d, name, stamp, u, now)
 		default:
 			delete(l.Volumes, name)
 			if known || u.Ended {
-				send = append(send, model.VolumeReport{Name: name, Missing: true})
+				send = append(send, model.VolumeReport{Name: name, Missing: true, Pristine: e.Pristine})
 			}
 			changed = changed || known
 			continue
 		}
 		// The managers assume that a task has written, until they hear otherwise. So each end gets a report.
-		if e.VolumeReport != was.VolumeReport || u.Ended {
+		if e.VolumeReport != was.VolumeReport || u.Ended || u.Recheck {
 			send = append(send, e.VolumeReport)
 		}
 		l.Volumes[name], changed = e, changed || e != was
@@ -195,6 +203,9 @@ func (e Entry) next(d Disk, name string, stamp int64, u Use, now time.Time) Entr
 	e.By = cmp.Or(u.Writer, e.By)
 	closes := e.Writing && (u.Writer == "" || u.Ended)
 	switch noted := e.Writing && e.Opened.Equal(e.Since); {
+	case stamp == 0: // its task has yet to create it
+		e.Stamp = 0
+		e.note(Contents{}, now)
 	case noted && !closes:
 		e.Writer = e.By
 	case closes || stamp != e.Stamp || opens && !e.HasData:
@@ -204,6 +215,8 @@ func (e Entry) next(d Disk, name string, stamp int64, u Use, now time.Time) Entr
 	if closes {
 		e.Writing, e.By, e.Since = false, "", time.Time{}
 	}
+	again := opens || closes || u.Recheck || u.Deleted || u.Replaced
+	e.Pristine = e.Kind == KindScratch || e.isAnonymous() && (stamp == 0 || d.Pristine(name, again, e.Writing))
 	return e
 }
 

@@ -14,11 +14,17 @@ func (e Entry) told(u Use) Entry {
 	case u.Deleted:
 		e = Entry{}
 	case u.Replaced || forgotten:
-		e = Entry{Service: e.Service, VolumeReport: model.VolumeReport{}.WithDecisionsOf(e.VolumeReport)}
+		e = Entry{Service: e.Service, Kind: e.Kind, VolumeReport: model.VolumeReport{}.WithDecisionsOf(e.VolumeReport)}
 		e.Moved = u.Moved
 		e.Imported = u.Replaced && !u.Moved
 	}
-	if chosen := max(u.Record.Generation, u.Generation) > e.Generation; chosen && !u.Replaced {
+	e.Kind = max(e.Kind, u.Kind)
+	chosen := max(u.Record.Generation, u.Generation) > e.Generation
+	if chosen && e.LastDecision() != 0 && !e.Moved && !e.Imported && e.isAnonymous() {
+		e.Superseded = true
+	}
+	e.Superseded = e.Superseded && !u.Renewed
+	if chosen && !u.Replaced {
 		e.Imported = false
 	}
 	if max(u.Record.LastDecision(), u.Generation) > e.LastDecision() {
@@ -36,12 +42,12 @@ func (e Entry) told(u Use) Entry {
 
 // LacksData reports whether data of a service has vanished: its directory is missing, or an empty or older one has
 // taken its place. That is how a disk looks that is not mounted. Files that are deleted in their directory do not
-// count, because programs do that.
+// count, because programs do that. A pristine volume has no data to lose.
 func (e Entry) LacksData(d Disk, name string) bool {
 	ofService := e.Service != "" || e.Generation != 0 || e.Moved
 	outdated := e.Left > e.Generation && !e.Moved
-	hadData := e.MayHaveData() || e.Loss != 0
-	if !ofService || outdated || !hadData {
+	hadData := e.MayHaveData() && !e.Pristine || e.Loss != 0
+	if !ofService || outdated || !hadData || e.Kind == KindScratch {
 		return false
 	}
 	switch dir := d.Directory(name); {

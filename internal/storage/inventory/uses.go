@@ -11,7 +11,8 @@ import (
 
 // Use is what has happened to a volume since the last step.
 type Use struct {
-	Service    string           // one that needs it
+	Service    string // one that needs it
+	Kind       Kind
 	Generation uint64           // of the main branch, from a task or from managers of feature level 5
 	Record     model.VolumeCopy // from the managers
 	// Writer is a slot or sandbox that may have written to it from Since on. Ended is set if none does any more.
@@ -21,12 +22,14 @@ type Use struct {
 	Deleted  bool // a directory of its name is a new volume
 	Replaced bool // an import has given it other files
 	Moved    bool // that import is part of a move
+	Recheck  bool // its task has ended, and the managers wait for its report
+	Renewed  bool // the dumps of a Superseded copy have been deleted
 	holds    int  // the commands that are deleting or replacing its directory
 }
 
 // Delete records that a user has deleted the volume.
 func (u *Use) Delete() {
-	*u = Use{Writer: u.Writer, Since: u.Since, Ended: u.Ended, Deleted: true, holds: u.holds}
+	*u = Use{Kind: u.Kind, Writer: u.Writer, Since: u.Since, Ended: u.Ended, Deleted: true, holds: u.holds}
 }
 
 // Uses collects the uses of volumes between two steps, so that no short task is missed.
@@ -59,6 +62,11 @@ func (s *Uses) Follow(all map[model.TaskID]model.Task, runs func(model.TaskID) b
 		s.uses[name] = u
 	}
 	for _, t := range slices.SortedFunc(maps.Values(active), lastingLast) {
+		for _, m := range t.Spec.Mounts {
+			if !t.Standalone() && (model.TaskSpec{Mounts: []model.Mount{m}}).LocalVolumes() != nil {
+				s.Change(m.Source, func(u *Use) { u.Kind = max(u.Kind, kindOf(m)) })
+			}
+		}
 		for _, v := range t.Spec.LocalVolumes() {
 			s.Change(v.Name, func(u *Use) {
 				if !t.Standalone() {
@@ -104,6 +112,8 @@ func (s *Uses) Take() map[string]Use {
 			u.Deleted = false
 			u.Replaced = false
 			u.Moved = false
+			u.Recheck = false
+			u.Renewed = false
 			s.uses[name] = u
 		}
 	}
