@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/client/ops"
+	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -29,8 +30,9 @@ func (c *call) refuseRenamed(spec model.ServiceSpec) error {
 	for _, m := range all {
 		o, _ := wire.ServiceSpecFromProto(m.GetSpec())
 		if o.Labels[compose.LabelStack] == stack && o.Name != spec.Name && runsOne(o) && sameProgram(o.Task, spec.Task) {
-			return fail(http.StatusConflict, "service %s runs the same program on volume %s: if it was renamed, "+
-				"deploy with --prune; if both shall run, give them different environments", o.Name, volumes[0])
+			return fail(http.StatusConflict, "service %s runs the same program on %s: if it was renamed, "+
+				"deploy with --prune; if both shall run, give them different environments", o.Name,
+				volumename.In(spec.Task, volumes[0]))
 		}
 	}
 	return err

@@ -11,7 +11,6 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
-	"github.com/swarmnet/swarmnet/client/docker/stack"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
@@ -52,10 +51,11 @@ func (c *call) readSpec(s ops.Service) (spec model.ServiceSpec, warnings []strin
 		return spec, nil, err
 	}
 	ownlabels.KeepBuilt(&spec, old)
-	if isDeploy(req) {
-		spec.Task.Mounts = stack.KeepVolumes(old, spec)
-	}
+	spec.Task.Mounts = withHiddenVolumes(spec, old)
 	warnings = append(warnings, dockerspec.ResolveSources(&spec, old)...)
+	if isDeploy(req) {
+		warnings = append(warnings, c.nameVolumes(&spec, d, old)...)
+	}
 	spec.DockerForm = dockerspec.Form(req, spec, old)
 	if isDeploy(req) && s.GaveUp() {
 		spec.Task.ForceUpdate = old.Task.ForceUpdate + 1

@@ -2,7 +2,6 @@ package stack
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,39 +10,13 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// Anonymous volumes get names, so that the managers' rules for named volumes cover them.
-
-// volumeName returns the name of the anonymous volume at a target. It must never change, because it finds the data.
-func volumeName(s model.ServiceSpec, target string) string {
-	name := fmt.Sprintf("%s_%.4x", s.Name, sha256.Sum256([]byte(target)))
-	if s.Mode.PerNode() {
-		return name
-	}
-	return name + "_{{.Task.Slot}}"
-}
-
-// KeepVolumes returns the mounts of next with the anonymous volumes that a deploy has named in old. Docker's client
-// sends them without names, or leaves them to the image.
-func KeepVolumes(old, next model.ServiceSpec) []model.Mount {
-	mounts := slices.Clone(next.Task.Mounts)
-	for _, m := range old.Task.Mounts {
-		if m.Source != volumeName(old, m.Target) {
-			continue
-		}
-		isAnonymous := func(n model.Mount) bool { return n.Unnamed() && n.Target == m.Target }
-		if i := slices.IndexFunc(mounts, isAnonymous); i >= 0 {
-			mounts[i].Source, mounts[i].Volume = m.Source, m.Volume
-		} else if !covered(next.Task.Mounts, m.Target) {
-			mounts = append(mounts, m)
-		}
-	}
-	return mounts
-}
+// Anonymous volumes get names, so that they outlive their tasks. Their nodes report whether they have data.
 
 // imageVolumes returns the volumes that each image declares, or nil for one that cannot be read.
 func (p *Plan) imageVolumes(ctx context.Context) map[string]*pb.VolumeNames {
@@ -68,100 +41,159 @@ func covered(mounts []model.Mount, target string) bool {
 	return slices.ContainsFunc(mounts, func(m model.Mount) bool { return binds.Within(target, m.Target) })
 }
 
-// nameVolumes names the anonymous volumes of a service and of its image, unless that alone would delete their data.
-func (p *Plan) nameVolumes(s *service, written model.TaskSpec, image *pb.VolumeNames) {
-	running := s.old != nil && (s.old.Spec.Replicas > 0 || s.Spec.Mode.PerNode())
-	mounts := slices.Clone(s.Spec.Task.Mounts)
-	for _, target := range s.imageTargets(image) {
-		if !covered(mounts, target) {
-			mounts = append(mounts, model.Mount{Type: model.MountVolume, Target: target})
+// naming is the result of naming the anonymous volumes of a service and of its image.
+type naming struct {
+	mounts []model.Mount
+	// running is set if the deployed service has tasks. doomed are the volumes that these have without a name, and
+	// that end with them.
+	running bool
+	doomed  []model.Mount
+}
+
+// newNaming names the volumes for the mounts that a file lists. old and image may be nil.
+func newNaming(spec model.ServiceSpec, listed []model.Mount, old *model.ServiceSpec, image *pb.VolumeNames) naming {
+	n := naming{mounts: slices.Clone(listed), running: old != nil && (old.Replicas > 0 || spec.Mode.PerNode())}
+	for _, target := range imageTargets(old, image) {
+		if !covered(n.mounts, target) {
+			n.mounts = append(n.mounts, model.Mount{Type: model.MountVolume, Target: target})
 		}
 	}
-	var named, doomed []string
-	for i, m := range mounts {
+	for i, m := range n.mounts {
 		if !m.Unnamed() || (m.Volume != nil && m.Volume.Device != "") {
 			continue
 		}
-		options := model.VolumeOptions{Labels: map[string]string{compose.LabelStack: p.stack.Name}}
+		options := model.VolumeOptions{Labels: map[string]string{compose.LabelStack: Of(spec.Labels)}}
 		if m.Volume != nil {
 			maps.Copy(options.Labels, m.Volume.Labels)
 		}
-		mounts[i].Source = volumeName(s.Spec, m.Target)
-		mounts[i].Volume = &options
-		named = append(named, m.Target)
-		if running && s.endsWithTask(m.Target, image) {
-			doomed = append(doomed, m.Target)
+		n.mounts[i].Source = spec.AnonymousVolumeName(m.Target)
+		n.mounts[i].Volume = &options
+		if n.running && endsWithTask(*old, m.Target, image) {
+			n.doomed = append(n.doomed, m)
 		}
 	}
+	return n
+}
+
+const unreadImageWarning = "cannot read the image, so the data in a VOLUME of it may end with its task: " +
+	"list such paths under volumes, or pull the image on a node before the deploy"
+
+// lossWarning says what happens to the data of the doomed volumes, or returns "". kept means that the tasks stay.
+func (n naming) lossWarning(service string, kept bool) string {
+	var paths []string
+	for _, m := range n.doomed {
+		if !m.Scratch() {
+			paths = append(paths, m.Target)
+		}
+	}
+	switch {
+	case paths == nil:
+		return ""
+	case kept:
+		return fmt.Sprintf("the data in %s still ends with its task, so the tasks are left as they are: save it with "+
+			"`swarmnet cp`, run `swarmnet service rm %s`, and deploy again", strings.Join(paths, ", "), service)
+	}
+	return "this update deletes the data in " + strings.Join(paths, ", ") + " with the old tasks: from now on it is kept"
+}
+
+// NameVolumes names the anonymous volumes of a service that Docker's client deploys, and returns the lines to print. It
+// leaves a spec alone that replaces no running task. listed are the mounts of the file. old and image may be nil.
+func NameVolumes(spec *model.ServiceSpec, listed []model.Mount, old *model.ServiceSpec, image *pb.VolumeNames) []string {
+	n := newNaming(*spec, listed, old, image)
+	kept := n.running && !replacesTasks(*old, *spec)
+	if !kept {
+		spec.Task.Mounts = n.mounts
+	}
+	lines := []string{n.lossWarning(spec.Name, kept)}
+	if image == nil {
+		lines = append(lines, unreadImageWarning)
+	}
+	if old == nil {
+		lines = append(lines, holdNote(*spec, spec.Task.NodeLoss))
+	}
+	return only(lines, func(line string) bool { return line != "" })
+}
+
+// nameVolumes names the anonymous volumes of a service and of its image, unless that alone would delete their data.
+func (p *Plan) nameVolumes(s *service, written model.TaskSpec, image *pb.VolumeNames) {
+	var old *model.ServiceSpec
+	if s.old != nil {
+		old = &s.old.Spec
+	}
+	n := newNaming(s.Spec, s.Spec.Task.Mounts, old, image)
 	awaitsBuild := p.options.Builds.Digests == nil && p.options.Builds.find(written.Image()) != nil // as in a dry run
 	if image == nil && !awaitsBuild {
-		p.warn(s.At("image"), "cannot read the image, so the data in a VOLUME of it may end with its task: "+
-			"list such paths under volumes, or pull the image on a node before the deploy")
+		p.warn(s.At("image"), unreadImageWarning)
 	}
-	at := s.At("volumes")
-	mayLose := doomed != nil || (running && image == nil)
+	mayLose := n.doomed != nil || (n.running && image == nil)
 	kept := mayLose && s.keepTasksIfUnchanged(written)
-	switch {
-	case kept && doomed != nil:
-		p.warn(at, "the data in %s still ends with its task, so the tasks are left as they are: save it with "+
-			"`swarmnet cp`, run `swarmnet service rm %s`, and deploy again", strings.Join(doomed, ", "), s.Spec.Name)
-	case doomed != nil:
-		p.warn(at, "this update deletes the data in %s with the old tasks: from now on it is kept",
-			strings.Join(doomed, ", "))
+	if !kept {
+		s.Spec.Task.Mounts = n.mounts
 	}
-	if kept {
-		return
+	if text := n.lossWarning(s.Spec.Name, kept); text != "" {
+		p.warn(s.At("volumes"), "%s", text)
 	}
-	s.Spec.Task.Mounts = mounts
-	if named != nil && s.Spec.Replicas > 1 && s.Spec.Task.OnNodeLoss() == model.NodeLossWait {
-		p.decide(at, "each replica keeps its own volume on %s, and each task waits while its node is down", named[0])
-	}
-	if named != nil && s.Spec.Update.Order == model.StartFirst && !s.Spec.KeepsAddresses() {
-		p.warn(at, "two tasks will write to the volume on %s at once, because updates are start-first", named[0])
+	if text := holdNote(s.Spec, written.NodeLoss); text != "" && old == nil {
+		p.decide(s.At("volumes"), "%s", text)
 	}
 }
 
-// tellOfOldVolumes names the anonymous volumes whose files hide those of the image: after a removal, or in a new image.
+// holdNote names the undeclared paths whose data can hold a service on a node, or returns "". asked is the user's policy
+// for a lost node.
+func holdNote(s model.ServiceSpec, asked model.NodeLossPolicy) string {
+	failsOver := asked.Action == model.NodeLossReplace || asked.Action == model.NodeLossFence
+	if failsOver || s.Mode != model.Replicated {
+		return ""
+	}
+	var paths []string
+	for _, m := range s.Task.Mounts {
+		isDataBind := m.Type == model.MountBind && !binds.OfSystem(m.Source) && !binds.Shared(s)
+		if (m.Anonymous() || isDataBind) && !m.ReadOnly && !m.Scratch() {
+			paths = append(paths, m.Target)
+		}
+	}
+	if paths == nil {
+		return ""
+	}
+	return fmt.Sprintf("a task of %s stays on its node once it has data in %s", s.Name, strings.Join(paths, " or "))
+}
+
+// tellOfOldVolumes warns if a service gets the data that a removed one has left in an anonymous volume.
 func (p *Plan) tellOfOldVolumes(s *service, filled func() []*pb.ClusterVolume) {
 	for _, m := range s.Spec.Task.Mounts {
 		mounted := func(was model.Mount) bool { return was.Source == m.Source }
 		isNew := s.old == nil || !slices.ContainsFunc(s.old.Spec.Task.Mounts, mounted)
-		if m.Source != volumeName(s.Spec, m.Target) || !isNew && s.old.Spec.Task.Image() == s.Spec.Task.Image() {
+		if !isNew || !m.Anonymous() || m.Scratch() {
 			continue
 		}
-		prefix, _, _ := strings.Cut(m.Source, "{{")
-		old := only(filled(), func(v *pb.ClusterVolume) bool { return strings.HasPrefix(nameOf(v), prefix) })
-		if len(old) == 0 {
-			continue
-		}
-		name, node := nameOf(old[0]), old[0].GetNodeName()
-		if isNew {
-			p.warn(s.At("volumes"), "the old volume %s on %s returns, and hides the image's %s: to start afresh, "+
-				"remove the service and that volume, or all data with `swarmnet stack rm --volumes %s`",
-				name, node, m.Target, p.stack.Name)
-		} else {
-			p.Notes = append(p.Notes, fmt.Sprintf("%s keeps volume %s, which hides the new image's %s",
-				s.Spec.Name, name, m.Target))
+		old := only(filled(), func(v *pb.ClusterVolume) bool {
+			_, isOwn := volumename.AnonymousIn(model.TaskSpec{Mounts: []model.Mount{m}}, nameOf(v))
+			return isOwn && !v.GetCopy().GetReport().GetPristine()
+		})
+		if len(old) > 0 {
+			p.warn(s.At("volumes"), "the data that an earlier service has left in %s returns: to start afresh, remove "+
+				"the service and run `swarmnet --node %s volume rm %s`, or delete all data with "+
+				"`swarmnet stack rm --volumes %s`", m.Target, old[0].GetNodeName(), nameOf(old[0]), p.stack.Name)
 		}
 	}
 }
 
 // imageTargets returns the paths of an image's volumes. If they are unknown, those of the last deploy count.
-func (s *service) imageTargets(image *pb.VolumeNames) (targets []string) {
-	if image != nil || s.old == nil {
+func imageTargets(old *model.ServiceSpec, image *pb.VolumeNames) (targets []string) {
+	if image != nil || old == nil {
 		return image.GetNames()
 	}
-	for _, m := range s.old.Spec.Task.Mounts {
-		if m.Source == volumeName(s.Spec, m.Target) {
+	for _, m := range old.Task.Mounts {
+		if m.Anonymous() {
 			targets = append(targets, m.Target)
 		}
 	}
 	return targets
 }
 
-// endsWithTask reports whether the deployed service has a volume without a name at a target.
-func (s *service) endsWithTask(target string, image *pb.VolumeNames) bool {
-	was := s.old.Spec.Task.Mounts
+// endsWithTask reports whether a deployed service has a volume without a name at a target.
+func endsWithTask(old model.ServiceSpec, target string, image *pb.VolumeNames) bool {
+	was := old.Task.Mounts
 	listed := slices.ContainsFunc(was, func(m model.Mount) bool { return m.Unnamed() && m.Target == target })
 	ofImage := image == nil || slices.Contains(image.GetNames(), target)
 	return listed || (ofImage && !covered(was, target))

@@ -6,6 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -58,7 +59,7 @@ func (p *Plan) nodesWithDataOf(services []*service) map[model.NodeID]bool {
 func (p *Plan) commonData(s model.ServiceSpec, container model.TaskSpec) string {
 	for _, name := range s.Task.WritableVolumes() {
 		if slices.Contains(container.WritableVolumes(), name) {
-			return "volume " + name
+			return volumename.In(s.Task, name)
 		}
 	}
 	if container.Labels[ops.ProjectLabel] != p.stack.Name {

@@ -17,8 +17,7 @@ var generatedName = sync.OnceValue(func() *regexp.Regexp {
 
 // tellOfProjectVolumes warns if a new service starts without the anonymous volumes that it had in a Compose project.
 func (p *Plan) tellOfProjectVolumes(s *service, filled func() []*pb.ClusterVolume) {
-	isAnonymous := func(m model.Mount) bool { return m.Source == volumeName(s.Spec, m.Target) }
-	if s.old != nil || !slices.ContainsFunc(s.Spec.Task.Mounts, isAnonymous) {
+	if s.old != nil || !slices.ContainsFunc(s.Spec.Task.Mounts, model.Mount.Anonymous) {
 		return
 	}
 	container := p.stack.Name + "-" + strings.TrimPrefix(s.Spec.Name, p.stack.Name+"_") + "-1"

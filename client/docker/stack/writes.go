@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet/client/ops"
+	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -91,10 +92,8 @@ func (w writes) around(dir string) writes {
 func (w writes) name() (name string, volume bool) {
 	for _, dir := range slices.Sorted(maps.Keys(w)) {
 		switch m := w[dir]; {
-		case m.Unnamed():
-			return "the volume on " + m.Target, true
 		case m.Type == model.MountVolume:
-			return "volume " + m.Source, true
+			return volumename.Of(m), true
 		}
 		name = dir
 	}
