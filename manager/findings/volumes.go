@@ -15,12 +15,15 @@ const mostVolumes = 20
 func (in Input) volumes() (out []Finding) {
 	f, last := volumeplacement.In(in.View), ""
 	for c := range in.View.Shared().Volumes() {
-		if buildx.IsCache(c.Name) {
+		if buildx.IsCache(c.Name) || f.Dispensable(c) {
 			continue
 		}
 		if gone := c.Lost() || (in.View.Gone(c) && !c.Missing); gone && len(out) < mostVolumes {
-			found := fmt.Sprintf("the data of volume %s on node %s is missing", c.Name, f.Name(c.Node))
+			found := fmt.Sprintf("the data of %s on node %s is missing", f.DescribeVolume(c.Name), f.Name(c.Node))
 			out = append(out, in.cluster().note("volumes", found, f.LossAdvice(c.Name, c.Node)))
+		}
+		if found, fix := f.LeftBehind(c); found != "" && len(out) < mostVolumes {
+			out = append(out, in.cluster().note("volumes", found, fix))
 		}
 		if c.Name == last || len(out) == mostVolumes {
 			continue

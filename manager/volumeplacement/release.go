@@ -80,7 +80,8 @@ func (vt volumeTask) describeRelease(carried []volumeTask, node model.NodeID) (l
 	for _, s := range vt.sources() {
 		// Only outdated copies are left. Even if the current one turns up again, this release outweighs it.
 		if s.head != nil && s.head.Outdated {
-			lines = append(lines, "the data of volume "+s.Name+" stays behind, even if a node reports its later copy")
+			lines = append(lines, "the data of "+vt.DescribeVolume(s.Name)+
+				" stays behind, even if a node reports its later copy")
 		}
 	}
 	for _, c := range vt.copiesLeftBehind(carried) {
@@ -92,8 +93,8 @@ func (vt volumeTask) describeRelease(carried []volumeTask, node model.NodeID) (l
 		if replacesLostHost && hasDeviceOption(c.Name, append([]volumeTask{vt}, carried...)) {
 			continue // as with a bind mount, the user has provided the files
 		}
-		if c.Node != node {
-			lines = append(lines, "the data of volume "+c.Name+" stays on "+vt.describeNode(c.Node)+": "+instead)
+		if c.Node != node && !vt.Dispensable(c) {
+			lines = append(lines, "the data of "+vt.DescribeVolume(c.Name)+" stays on "+vt.describeNode(c.Node)+": "+instead)
 		}
 	}
 	return append(lines, vt.describeSeparateVolumes(node)...)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -28,8 +29,8 @@ func (f Finder) RollbackNeeds() map[string][]string {
 func (f Finder) RollbackWarnings(s *model.Service) (out []string) {
 	for _, name := range f.formerVolumes(s) {
 		if len(f.state.Shared().Copies(name)) == 0 && len(out) < maxWarnings {
-			out = append(out, fmt.Sprintf("no node has volume %s any more, so %s starts with it empty: if it "+
-				"needs the data, scale it to 0 and import a backup", name, s.Spec.Name))
+			out = append(out, fmt.Sprintf("no node has %s any more, so %s starts with it empty: if it "+
+				"needs the data, scale it to 0 and import a backup", volumename.In(s.Previous.Task, name), s.Spec.Name))
 		}
 	}
 	return out

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -41,6 +42,9 @@ func (f Finder) Warnings(s *model.Service) (out []string) {
 		t := s.NextTask(number)
 		vt, loc := f.volumeTaskOf(&t), f.Of(&t)
 		for _, u := range vt.uses {
+			if m, anonymous := volumename.AnonymousIn(t.Spec, u.Name); anonymous && (m.Scratch() || !u.Follows) {
+				continue // it has no data, or each node of a global service is meant to have its own
+			}
 			for _, line := range []string{vt.sharingWarning(u), vt.otherCopiesWarning(u, loc)} {
 				// A slot that is scaled down gets no task, and so no warning.
 				if line != "" && !vt.isScaledDownReplica(u.Name) && !slices.Contains(out, line) {
@@ -88,7 +92,7 @@ func (vt volumeTask) areNeverApart(o *model.Service) bool {
 // otherCopiesWarning warns if a volume has data on a node where the task does not start.
 func (vt volumeTask) otherCopiesWarning(u model.VolumeUse, loc Home) string {
 	data := filter(vt.state.Shared().Copies(u.Name), func(c *model.VolumeCopy) bool {
-		return c.MayHaveData() || c.Lost()
+		return (c.MayHaveData() || c.Lost()) && !vt.Dispensable(c)
 	})
 	others := filter(data, func(c *model.VolumeCopy) bool { return c.Node != loc.Node })
 	// A ready node reports its volumes within moments. After a restore, an absent one may take long.
@@ -112,8 +116,8 @@ func (vt volumeTask) otherCopiesWarning(u model.VolumeUse, loc Home) string {
 		} else if vt.state.Shared().Node(loc.Node) == nil {
 			outcome = "waits until you restore a backup with `swarmnet volume import --activate`, or release it"
 		}
-		return fmt.Sprintf("volume %s is on %s, where %s cannot run: it %s",
-			u.Name, vt.describeNode(loc.Node), vt.SlotName(), outcome)
+		return fmt.Sprintf("%s is on %s, where %s cannot run: it %s",
+			volumename.In(vt.Spec, u.Name), vt.describeNode(loc.Node), vt.SlotName(), outcome)
 	}
 	// Copies that a move or a release has replaced are worth a warning only if the task's own has no data.
 	if nodeHasData := len(others) < len(data); nodeHasData {
@@ -122,8 +126,8 @@ func (vt volumeTask) otherCopiesWarning(u model.VolumeUse, loc Home) string {
 	if len(others) == 0 {
 		return vt.replicaCopyWarning(u.Name, loc.Node)
 	}
-	return fmt.Sprintf("%s uses volume %s on %s, and not the other data of that name on %s",
-		vt.SlotName(), u.Name, vt.describeNode(loc.Node), vt.describeCopies(others))
+	return fmt.Sprintf("%s uses %s on %s, and not the other data of that name on %s",
+		vt.SlotName(), volumename.In(vt.Spec, u.Name), vt.describeNode(loc.Node), vt.describeCopies(others))
 }
 
 // leftCopyWarning warns if a replica may start on a copy that was left behind, while no node has the current one.
@@ -177,6 +181,7 @@ func wasReplaced(c *model.VolumeCopy) bool { return c.Outdated && c.Generation !
 // Elsewhere returns a warning if the current data of a volume is not on node, or may not be. Otherwise it returns "".
 func (f Finder) Elsewhere(name string, node model.NodeID) string {
 	local, _ := f.state.Volume(name, node)
+	volume := f.DescribeVolume(name)
 	// expected are the copies with the data that a user would expect. Normally, these are the latest ones.
 	expected := f.latestCopies(name)
 	if local.Outdated { // a decision has replaced it, so only current copies count
@@ -184,7 +189,7 @@ func (f Finder) Elsewhere(name string, node model.NodeID) string {
 	} else if expected == nil && !local.MayHaveData() { // no copy stands out, but any data beats none
 		expected = filter(f.state.Shared().Copies(name), mayHaveData)
 	}
-	others := filter(expected, func(c *model.VolumeCopy) bool { return c.Node != node })
+	others := filter(expected, func(c *model.VolumeCopy) bool { return c.Node != node && !f.Dispensable(c) })
 	// If replicas write to a copy on each node, the other copies are no better than this one. That changes if a service
 	// with a single task writes to one of them.
 	hasOwnFiles := local.MayHaveData() && !f.isUnusedSinceReplaced(&local)
@@ -201,28 +206,30 @@ func (f Finder) Elsewhere(name string, node model.NodeID) string {
 	}
 	switch {
 	case local.Lost():
-		return fmt.Sprintf("the data of volume %s is missing on %s: %s", name, f.Name(node), f.LossAdvice(name, node))
+		return fmt.Sprintf("the data of %s is missing on %s: %s", volume, f.Name(node), f.LossAdvice(name, node))
+	case others == nil && slices.ContainsFunc(expected, f.Dispensable): // the current copy has no data to miss
+		return ""
 	case others == nil && isOtherCopyChosen(): // but no node has that copy any more
-		return fmt.Sprintf("volume %s on %s is outdated, and no node has the current copy", name, f.Name(node))
+		return fmt.Sprintf("%s on %s is outdated, and no node has the current copy", volume, f.Name(node))
 	case others == nil && unreported != "":
-		return fmt.Sprintf("node %s has not reported its volumes yet: it may have newer data of volume %s",
-			f.Name(unreported), name)
+		return fmt.Sprintf("node %s has not reported its volumes yet: it may have newer data of %s",
+			f.Name(unreported), volume)
 	case others == nil:
 		return ""
 	case !local.MayHaveData() && !local.Writing: // a writer's first files are reported some seconds later
-		return fmt.Sprintf("volume %s is empty on %s: its data is on %s", name, f.Name(node), f.describeCopies(others))
+		return fmt.Sprintf("%s is empty on %s: its data is on %s", volume, f.Name(node), f.describeCopies(others))
 	case isWrittenByExtraReplica(&local):
-		return fmt.Sprintf("volume %s on %s has only the files of %s: there is other data on %s",
-			name, f.Name(node), local.Writer, f.describeCopies(others))
+		return fmt.Sprintf("%s on %s has only the files of %s: there is other data on %s",
+			volume, f.Name(node), local.Writer, f.describeCopies(others))
 	}
-	return fmt.Sprintf("volume %s on %s may be outdated: there is other data on %s",
-		name, f.Name(node), f.describeCopies(others))
+	return fmt.Sprintf("%s on %s may be outdated: there is other data on %s",
+		volume, f.Name(node), f.describeCopies(others))
 }
 
 // OtherHolder returns another node with the current data of a volume, even if it is down. It returns "" if node itself
 // may have that data.
 func (f Finder) OtherHolder(name string, node model.NodeID) model.NodeID {
-	latest := filter(f.latestCopies(name), mayHaveData)
+	latest := slices.DeleteFunc(filter(f.latestCopies(name), mayHaveData), f.Dispensable)
 	// Later file times elsewhere do not prove that the files here are old: a trial import of a backup also has later
 	// ones. So only a decision counts against the files here.
 	if local, _ := f.state.Volume(name, node); local.HasData && !local.Outdated {
@@ -244,7 +251,7 @@ func (f Finder) ServiceHolder(name string, node model.NodeID) model.NodeID {
 		return ""
 	}
 	for _, c := range f.state.Shared().Copies(name) {
-		if c.Current() && c.MayHaveData() && !c.Remote && !f.state.Gone(c) {
+		if c.Current() && c.MayHaveData() && !c.Remote && !f.state.Gone(c) && !f.Dispensable(c) {
 			return c.Node
 		}
 	}
@@ -259,7 +266,7 @@ func (f Finder) Misplaced(t *model.Task) (found, fix string) {
 		if local, _ := f.state.Volume(s.Name, t.Node); !s.Writes && !local.MayHaveData() && len(f.latestCopies(s.Name)) == 1 {
 			data = f.latestCopies(s.Name)[0] // an empty volume of its own is of no use to a reader
 		}
-		if s.Follows && data != nil && data.Node != t.Node && data.MayHaveData() {
+		if s.Follows && data != nil && data.Node != t.Node && data.MayHaveData() && !f.Dispensable(data) {
 			return f.Elsewhere(s.Name, t.Node), vt.releaseCommand(data.Node) + " moves it there"
 		}
 	}
@@ -269,7 +276,10 @@ func (f Finder) Misplaced(t *model.Task) (found, fix string) {
 // Divergence describes the copies of a volume if one with data is not current, although no service keeps one on each
 // node. Otherwise it returns "".
 func (f Finder) Divergence(name string) string {
-	data := slices.DeleteFunc(filter(f.state.Shared().Copies(name), mayHaveData), isWrittenByExtraReplica)
+	data := slices.DeleteFunc(f.copiesWithData(name), isWrittenByExtraReplica)
+	if _, _, anonymous := f.anonymousMount(name); anonymous { // LeftBehind describes its outdated copies
+		data = filter(data, func(c *model.VolumeCopy) bool { return !c.Outdated })
+	}
 	// One copy with data is normal, and so are several that are all current.
 	if len(data) > max(1, len(filter(data, isCurrent))) && f.spreadingService(name) == nil {
 		return f.describeDivergence(data)

@@ -196,7 +196,8 @@ func startFirstNote(s *model.Service, w writers.Write) WriterNote {
 	asked := s.Spec.Update.Order == model.StartFirst || s.Spec.Rollback.Order == model.StartFirst
 	// With kept addresses or host-mode ports, an update is always stop-first.
 	possible := !s.Spec.KeepsAddresses() && len(model.HostPorts(s.Spec.Ports)) == 0
-	if !asked || !possible || !slotWritesTo(s, 1, w) {
+	isScratch := w.Mount.Anonymous() && w.Mount.Scratch() && !w.Strict()
+	if !asked || !possible || isScratch || !slotWritesTo(s, 1, w) {
 		return WriterNote{}
 	}
 	if reason := w.Excludes(w); reason != "" {
