@@ -26,7 +26,7 @@ func (f filler) Check(ctx context.Context, t model.Task) error {
 	return f.a.cfg.Workloads.Containers.CheckVolumes(ctx, t)
 }
 
-func (f filler) Fill(ctx context.Context, t model.Task, awaitUnused func(model.Mount) error) error {
+func (f filler) Fill(ctx context.Context, t model.Task, awaitUnused func(model.Mount) bool) error {
 	for _, name := range anonymousVolumes(t) {
 		if err := f.inventory.DropStaleDumps(ctx, name); err != nil {
 			return err

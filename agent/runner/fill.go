@@ -19,8 +19,8 @@ import (
 type Filler interface {
 	// Check returns an error if Fill would refuse.
 	Check(ctx context.Context, t model.Task) error
-	// Fill calls awaitUnused before it changes the files of a volume.
-	Fill(ctx context.Context, t model.Task, awaitUnused func(model.Mount) error) error
+	// Fill calls awaitUnused before it changes the files of a volume, and leaves them if that reports false.
+	Fill(ctx context.Context, t model.Task, awaitUnused func(model.Mount) bool) error
 	// Adopt is for a running task, whose volumes an earlier release may have filled.
 	Adopt(ctx context.Context, t model.Task)
 }
@@ -85,7 +85,7 @@ func (r *runner) fillVolumes(ctx context.Context, f *volumeFill, t model.Task, c
 		return
 	case <-f.begin:
 	}
-	err := r.cfg.Filler.Fill(ctx, t, func(m model.Mount) error { return r.awaitUnused(ctx, f, m) })
+	err := r.cfg.Filler.Fill(ctx, t, func(m model.Mount) bool { return r.awaitUnused(ctx, f, m) })
 	switch {
 	case ctx.Err() != nil:
 		return
@@ -97,13 +97,13 @@ func (r *runner) fillVolumes(ctx context.Context, f *volumeFill, t model.Task, c
 	r.wakeUp()
 }
 
-// awaitUnused returns when no other workload has mounted a volume. If that is a task of the same slot, as in a
-// start-first update, the cause makes the managers stop it.
-func (r *runner) awaitUnused(ctx context.Context, f *volumeFill, m model.Mount) error {
+// awaitUnused reports true once no other workload has mounted a volume. If that is a task of the same slot, as in a
+// start-first update, the cause makes the managers stop it. Scratch space is not worth that.
+func (r *runner) awaitUnused(ctx context.Context, f *volumeFill, m model.Mount) bool {
 	for {
 		user, found := r.otherUser(m.Source)
-		if !found {
-			return nil
+		if !found || m.Scratch() {
+			return !found
 		}
 		why := model.CauseSecondWriter.Of(user.ShortName())
 		why.Advice = "stop " + user.ShortName()
@@ -112,7 +112,7 @@ func (r *runner) awaitUnused(ctx context.Context, f *volumeFill, m model.Mount) 
 		f.obstacle.Store(new(preparing(err.Error(), why)))
 		r.wakeUp()
 		if !wake.Sleep(ctx, writerInterval) {
-			return ctx.Err()
+			return false
 		}
 	}
 }

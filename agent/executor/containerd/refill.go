@@ -40,7 +40,8 @@ func (cfg Config) filledMounts(t model.Task) (mounts []model.Mount) {
 	return mounts
 }
 
-func fillRequest(t model.Task, m model.Mount) (req filling.Request) {
+func fillRequest(t model.Task, m model.Mount) filling.Request {
+	req := filling.Request{Scratch: m.Scratch()}
 	switch t.Spec.Labels[ownlabels.VolumeFiles] {
 	case ownlabels.FilesOfImage:
 		req.Policy = filling.PreferImage
@@ -127,7 +128,7 @@ var ErrBothChanged = errors.New("a task and the image have both changed")
 func (e *Engine) CheckVolumes(ctx context.Context, t model.Task) error {
 	needs := func(m model.Mount, imageID string) bool {
 		v, req := e.VolumeFilling(m.Source), fillRequest(t, m)
-		return req.Policy == filling.Merge && v.HasRecord() && v.NeedsImage(imageID, req)
+		return req.Policy == filling.Merge && !req.Scratch && v.HasRecord() && v.NeedsImage(imageID, req)
 	}
 	err := e.eachFilling(ctx, t, needs, func(m model.Mount, image filling.Image) error {
 		defer e.lockFilling(m.Source)()
@@ -141,8 +142,8 @@ func (e *Engine) CheckVolumes(ctx context.Context, t model.Task) error {
 }
 
 // FillVolumes gives the anonymous volumes of a task the files of its image. Before it changes a file, it calls
-// awaitUnused, which returns when no other workload has mounted that volume.
-func (e *Engine) FillVolumes(ctx context.Context, t model.Task, awaitUnused func(model.Mount) error) error {
+// awaitUnused, which reports true once no other workload has mounted that volume. After false, the volume stays as it is.
+func (e *Engine) FillVolumes(ctx context.Context, t model.Task, awaitUnused func(model.Mount) bool) error {
 	needs := func(m model.Mount, imageID string) bool {
 		defer e.lockFilling(m.Source)()
 		return e.VolumeFilling(m.Source).NeedsImage(imageID, fillRequest(t, m))
@@ -157,8 +158,8 @@ func (e *Engine) FillVolumes(ctx context.Context, t model.Task, awaitUnused func
 		if done || err != nil {
 			return err
 		}
-		if err := awaitUnused(m); err != nil {
-			return err
+		if !awaitUnused(m) {
+			return ctx.Err()
 		}
 		_, err = e.fillVolume(ctx, m, image, fillRequest(t, m), true)
 		return err

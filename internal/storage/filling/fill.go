@@ -25,6 +25,8 @@ func (e *ConflictError) Error() string {
 // Request has the settings of a task for its volume.
 type Request struct {
 	Policy Policy
+	// Scratch means that the files of tasks are dispensable, so the image wins a conflict.
+	Scratch bool
 	// MountPoints are the paths within the volume on which the task mounts something else.
 	MountPoints []string
 }
@@ -94,6 +96,10 @@ func (v Volume) Plan(image Image, req Request) (*Plan, error) {
 	if req.Policy != PreferImage && !p.fresh && p.takenOver() {
 		p.remove, p.write, p.result.Versions = nil, nil, r.Versions
 		return p, nil
+	}
+	if p.conflicts != nil && req.Scratch {
+		req.Policy = PreferImage
+		return v.Plan(image, req)
 	}
 	if p.conflicts != nil {
 		return nil, &ConflictError{p.conflicts}

@@ -154,6 +154,7 @@ func TestUpdateMergesTheImageWithTheTask(t *testing.T) {
 	for _, c := range []struct {
 		name, old, script, next string
 		policy                  Policy
+		scratch                 bool
 		want                    string // the files, or the conflicts
 	}{
 		{name: "site", old: "a=1 old/x=1", next: "a=2 new/x=2", want: "a=2 new/x=2"},
@@ -164,6 +165,7 @@ func TestUpdateMergesTheImageWithTheTask(t *testing.T) {
 		{name: "types", old: "a=1 d/b=1", next: "a/b=2 d=->a", want: "a/b=2 d=->a"},
 		{name: "dump", old: "a=1", script: "printf r >dump.rdb", next: "a=2 dump.rdb=2", want: "a=2 dump.rdb=r"},
 		{name: "both", old: "a=1 b=1", script: "printf e >a", next: "a=2 b=2", want: "[a]"},
+		{name: "both, in scratch", old: "a=1 b=1", script: "printf e >a", next: "a=2 b=2", scratch: true, want: "a=2 b=2"},
 		{name: "both, the only file", old: "a=1", script: "printf e >a; : >c", next: "a=2", want: "[a]"},
 		{name: "both add", old: "a=1", script: "printf e >b", next: "a=1 b=2", want: "[b]"},
 		{name: "file over a cache", old: "a=1 d/b=1", script: ": >d/c", next: "a=1 d=2", want: "[d]"},
@@ -184,7 +186,7 @@ func TestUpdateMergesTheImageWithTheTask(t *testing.T) {
 		must(t, s.deploy(parse(c.old), Request{}))
 		s.run(c.script)
 		before := treeOf(t, s.Dir)
-		err := s.deploy(parse(c.next), Request{Policy: c.policy})
+		err := s.deploy(parse(c.next), Request{Policy: c.policy, Scratch: c.scratch})
 		want := parse(c.want)
 		if conflict, ok := errors.AsType[*ConflictError](err); ok && fmt.Sprint(conflict.Paths) == c.want {
 			want, err = before, nil

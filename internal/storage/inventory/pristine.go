@@ -45,7 +45,7 @@ func (e Entry) isAnonymous() bool {
 
 // listBudget is the work that a step may spend on listing the pristine volumes in use, in units of
 // filling.Verdict.Cost. BenchmarkIdleStep measures its time.
-const listBudget = 1000
+const listBudget = 1500
 
 // examinationsAtOnce is the capacity of verdicts.slots.
 const examinationsAtOnce = 4

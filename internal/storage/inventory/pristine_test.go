@@ -185,7 +185,7 @@ func cpuTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// BenchmarkIdleStep measures the CPU time for 50 volumes in use. Run it with -benchtime 10x.
+// BenchmarkIdleStep measures the CPU time for 50 volumes in use. Run it with -benchtime 25x.
 func BenchmarkIdleStep(b *testing.B) {
 	for _, c := range []struct {
 		name        string
