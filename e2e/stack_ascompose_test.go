@@ -44,7 +44,7 @@ volumes: {both: {}, own: {external: true}}
 	s.soon("swarmnet exec flag_broker.1 touch /data/old; swarmnet exec flag_client.1 get broker", "app")
 	s.startsNoTask("flag", deployPlain+"flag", "!warning")
 	s.run(0, deployPlain+"--compose=false --dry-run flag", "!Mounts")
-	s.run(0, "swarmnet stack rm flag; "+deployPlain+"--compose flag", "warning", "old volume flag_broker_")
+	s.run(0, "swarmnet stack rm flag; "+deployPlain+"--compose flag", "warning", "has left in /data returns", "volume rm flag_broker_")
 	s.run(0, "swarmnet stack rm --volumes flag", "Removing volume flag_both", "!volume own")
 	s.run(0, deployPlain+"--compose flag; swarmnet exec flag_broker.1 test ! -e /data/old")
 }
@@ -54,12 +54,12 @@ func (s stacks) scaledSingleReplica(t *testing.T) {
   web: {image: app, volumes: [/cache], deploy: {replicas: "${SCALED_REPLICAS:-1}"}}
 `)
 	const lookUp = `echo "<$(swarmnet exec scaled_web.1 nslookup -type=a web. | grep -o '10[.].*')>"`
-	const waits = "each task waits while its node is down"
-	s.run(0, deployPlain+"--compose scaled", "!"+waits)
+	const stays = "stays on its node once it has data in /cache"
+	s.run(0, deployPlain+"--compose scaled", stays)
 	own := strings.TrimSpace(s.run(0, lookUp, "<10."))
-	s.run(0, "SCALED_REPLICAS=2 "+deployPlain+"scaled", waits, "!warning")
+	s.run(0, "SCALED_REPLICAS=2 "+deployPlain+"scaled", "!"+stays, "!warning")
 	s.soon(lookUp+" | grep -vF '"+own+"'", "<10.")
-	s.startsNoTask("scaled", "SCALED_REPLICAS=2 "+deployPlain+"scaled", "!"+waits)
+	s.startsNoTask("scaled", "SCALED_REPLICAS=2 "+deployPlain+"scaled", "!"+stays)
 	s.run(0, deployPlain+"scaled")
 	s.soon(lookUp, own)
 }
