@@ -88,7 +88,12 @@ func (s *site) image(files tree) Image {
 	dir := fmt.Sprint(s.Dir, "-image-", s.images)
 	files.write(s.t, dir)
 	image, err := ReadImage(dir, dir, func(to, from string) error {
-		treeOf(s.t, from).write(s.t, to)
+		files.write(s.t, to)
+		for path := range files {
+			if st, err := os.Lstat(filepath.Join(from, path)); err == nil && st.Mode().IsRegular() {
+				must(s.t, os.Chtimes(filepath.Join(to, path), st.ModTime(), st.ModTime()))
+			}
+		}
 		return nil
 	})
 	must(s.t, err)
@@ -223,7 +228,8 @@ func randomTree(t *rapid.T, label string) tree {
 }
 
 // crash carries out the first steps of a plan.
-func (s *site) crash(t *rapid.T, files tree) {
+func (s *site) crash(files tree, after func(steps int) int) {
+	t := s.t
 	plan, err := s.Plan(s.image(files), Request{})
 	must(t, err)
 	must(t, plan.begin())
@@ -231,8 +237,18 @@ func (s *site) crash(t *rapid.T, files tree) {
 	must(t, err)
 	defer root.Close()
 	steps := plan.steps(root)
-	for _, step := range steps[:rapid.IntRange(0, len(steps)).Draw(t, "steps")] {
+	for _, step := range steps[:after(len(steps))] {
 		must(t, step())
+	}
+}
+
+func TestRollbackRestoresAFileThatACrashHasLeftMissing(t *testing.T) {
+	s, old := newSite(t, t.TempDir()), parse("a=1 b=1")
+	must(t, s.deploy(old, Request{}))
+	s.crash(parse("a/x=2 b=1"), func(int) int { return 1 })
+	must(t, s.deploy(old, Request{}))
+	if got := treeOf(t, s.Dir); !maps.Equal(got, old) {
+		t.Errorf("the files are %v", got)
 	}
 }
 
@@ -249,7 +265,7 @@ func TestAnyCrashesEndWithTheLastImageAndTheAddedFiles(t *testing.T) {
 			}
 		}
 		for i := range rapid.IntRange(0, 2).Draw(t, "crashes") {
-			s.crash(t, randomTree(t, fmt.Sprint("crash", i)))
+			s.crash(randomTree(t, fmt.Sprint("crash", i)), func(n int) int { return rapid.IntRange(0, n).Draw(t, "steps") })
 			if got := s.Examine().Pristine; got != (len(added) == 0) {
 				t.Fatalf("after a crash, pristine is %t", got)
 			}
