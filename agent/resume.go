@@ -35,8 +35,9 @@ type resumer struct {
 	// instead of counting as failed.
 	set     model.AssignmentSet
 	reports map[string]model.VolumeReport // by volume: its last report before the boot
-	holds   sync.Map                      // by id, for each task that load has held: why it must not start, or "" once it may
-	refused atomic.Bool                   // the managers have removed this node, or know another machine with its identity
+
+	holds   sync.Map    // by id, for each task that load has held: why it must not start, or "" once it may
+	refused atomic.Bool // the managers have removed this node, or know another machine with its identity
 }
 
 // holdReason returns the reason why a task must not start, or "". The bool reports whether load has held the task, even

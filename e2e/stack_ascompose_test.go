@@ -44,7 +44,8 @@ volumes: {both: {}, own: {external: true}}
 	s.soon("swarmnet exec flag_broker.1 touch /data/old; swarmnet exec flag_client.1 get broker", "app")
 	s.startsNoTask("flag", deployPlain+"flag", "!warning")
 	s.run(0, deployPlain+"--compose=false --dry-run flag", "!Mounts")
-	s.run(0, "swarmnet stack rm flag; "+deployPlain+"--compose flag", "warning", "has left in /data returns", "volume rm flag_broker_")
+	s.run(0, "swarmnet stack rm flag; "+deployPlain+"--compose flag",
+		"warning", "has left in /data returns", "volume rm flag_broker_")
 	s.run(0, "swarmnet stack rm --volumes flag", "Removing volume flag_both", "!volume own")
 	s.run(0, deployPlain+"--compose flag; swarmnet exec flag_broker.1 test ! -e /data/old")
 }
