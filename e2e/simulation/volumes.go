@@ -33,6 +33,9 @@ func (v *volumes) Scan(name string) inventory.Contents {
 	return inventory.Contents{HasData: v.dirs[name].content != 0, Newest: v.dirs[name].changed}
 }
 
+// Pristine is true for an empty volume, because no simulated image has files.
+func (v *volumes) Pristine(name string, _, _ bool) bool { return !v.Scan(name).HasData }
+
 // Stamp does not change with later writes, as if they were in a subdirectory.
 func (v *volumes) Stamp(name string) int64 {
 	if name == "" {
