@@ -109,40 +109,38 @@ func NameVolumes(spec *model.ServiceSpec, listed []model.Mount, old *model.Servi
 		lines = append(lines, unreadImageWarning)
 	}
 	if old == nil {
-		lines = append(lines, holdNote(*spec, spec.Task.NodeLoss))
+		lines = append(lines, holdNote(*spec))
 	}
 	return only(lines, func(line string) bool { return line != "" })
 }
 
 // nameVolumes names the anonymous volumes of a service and of its image, unless that alone would delete their data.
-func (p *Plan) nameVolumes(s *service, written model.TaskSpec, image *pb.VolumeNames) {
+func (p *Plan) nameVolumes(s *service, writtenImage string, image *pb.VolumeNames) {
 	var old *model.ServiceSpec
 	if s.old != nil {
 		old = &s.old.Spec
 	}
 	n := newNaming(s.Spec, s.Spec.Task.Mounts, old, image)
-	awaitsBuild := p.options.Builds.Digests == nil && p.options.Builds.find(written.Image()) != nil // as in a dry run
+	awaitsBuild := p.options.Builds.Digests == nil && p.options.Builds.find(writtenImage) != nil // as in a dry run
 	if image == nil && !awaitsBuild {
 		p.warn(s.At("image"), unreadImageWarning)
 	}
 	mayLose := n.doomed != nil || (n.running && image == nil)
-	kept := mayLose && s.keepTasksIfUnchanged(written)
+	kept := mayLose && !replacesTasks(*old, s.Spec)
 	if !kept {
 		s.Spec.Task.Mounts = n.mounts
 	}
 	if text := n.lossWarning(s.Spec.Name, kept); text != "" {
 		p.warn(s.At("volumes"), "%s", text)
 	}
-	if text := holdNote(s.Spec, written.NodeLoss); text != "" && old == nil {
+	if text := holdNote(s.Spec); text != "" && old == nil {
 		p.decide(s.At("volumes"), "%s", text)
 	}
 }
 
-// holdNote names the undeclared paths whose data can hold a service on a node, or returns "". asked is the user's policy
-// for a lost node.
-func holdNote(s model.ServiceSpec, asked model.NodeLossPolicy) string {
-	failsOver := asked.Action == model.NodeLossReplace || asked.Action == model.NodeLossFence
-	if failsOver || s.Mode != model.Replicated {
+// holdNote names the undeclared paths whose data can hold a service on a node, or returns "".
+func holdNote(s model.ServiceSpec) string {
+	if binds.AsksForFailover(s.Task) || s.Mode != model.Replicated {
 		return ""
 	}
 	var paths []string

@@ -19,25 +19,15 @@ func (p *Plan) planData(ctx context.Context) {
 	}
 	images, filled := p.imageVolumes(ctx), sync.OnceValue(func() []*pb.ClusterVolume { return p.filledVolumes(ctx) })
 	for i, s := range p.services {
-		written := p.written[i].Spec.Task
 		s.Spec.Labels = maps.Clone(s.Spec.Labels)
 		s.movesTo = p.moved[s.Spec.Name]
 		if s.Spec.Mode.IsJob() { // a change of its tasks would run it again
 			continue
 		}
-		p.nameVolumes(s, written, images[s.Spec.Task.Image()])
+		p.nameVolumes(s, p.written[i].Spec.Task.Image(), images[s.Spec.Task.Image()])
 		p.tellOfOldVolumes(s, filled)
 		p.tellOfProjectVolumes(s, filled)
 	}
-}
-
-// keepTasksIfUnchanged leaves the tasks of a service as they are, if only the rules for data would replace them. It
-// reports whether it does. written is the task as the files have it.
-func (s *service) keepTasksIfUnchanged(written model.TaskSpec) bool {
-	if s.old == nil {
-		return false
-	}
-	return !replacesTasks(s.old.Spec, s.Spec)
 }
 
 func replacesTasks(a, b model.ServiceSpec) bool {

@@ -81,12 +81,15 @@ func MayHoldData(m model.Mount) bool {
 	return m.Type == model.MountBind && !m.ReadOnly && !OfSystem(m.Source) && !m.Scratch()
 }
 
-// FollowsData reports whether the replicas of a service stay with the files of their bind mounts. They do not if their
-// user has asked for a failover, or has marked the files as shared.
+// AsksForFailover reports whether a user wants a task to start elsewhere, whatever its files.
+func AsksForFailover(t model.TaskSpec) bool {
+	loss := t.NodeLoss
+	return !loss.Implied && (loss.Action == model.NodeLossReplace || loss.Action == model.NodeLossFence)
+}
+
+// FollowsData reports whether the replicas of a service stay with the files of their bind mounts.
 func FollowsData(s model.ServiceSpec) bool {
-	loss := s.Task.NodeLoss
-	asksForFailover := !loss.Implied && (loss.Action == model.NodeLossReplace || loss.Action == model.NodeLossFence)
-	return !asksForFailover && !Shared(s) && !s.Mode.PerNode()
+	return !AsksForFailover(s.Task) && !Shared(s) && !s.Mode.PerNode()
 }
 
 // Devices returns the device files of a task with Watched mounts. Its folders are of no use on a node without them.
