@@ -88,6 +88,23 @@ func TestContainersKeepBindsThroughOutages(t *testing.T) {
 	s.reads("shop_backup", "/data/f", "again")
 }
 
+func TestContainersLeaveAnUnreportedWriteBehind(t *testing.T) {
+	slowContainers(t)
+	needContainers(t)
+	t.Parallel()
+	s := composeLab(t).project(t, "shop", `services: {db: {image: app, volumes: ["/run/up:/data"], `+quickRestarts+`}}`)
+	s.sh("n3", "mkdir -m 750 /run/up; chown 7:8 /run/up")
+	s.run(0, deployShop)
+	s.succeeds(s.Cut("n3"))
+	s.sh("n3", "echo photo >/run/up/f")
+	s.soon("swarmnet service ps -f node=n1 -f node=n2 shop_db", "Running")
+	s.soon("swarmnet exec shop_db.1 busybox stat -c %a:%u:%g /data", "750:7:8")
+	s.succeeds(s.Heal("n3"))
+	s.soon("swarmnet doctor || true", "/run/up on n3 has files that shop_db lacks")
+	s.sh("n3", "grep photo /run/up/f; rm /run/up/f")
+	s.soon("swarmnet doctor | grep -c 'has files that' || true", "0")
+}
+
 func TestContainersFailOverWithBinds(t *testing.T) {
 	slowContainers(t)
 	needContainers(t)

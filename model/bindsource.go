@@ -51,6 +51,8 @@ type BindSource struct {
 	Meta Meta
 	Node NodeID
 	BindReport
+	// Stranded is set if the node has returned with other files than it had reported, after a writer had started elsewhere.
+	Stranded bool
 }
 
 // BindSourceID returns the id of a path on a node.

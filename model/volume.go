@@ -38,7 +38,7 @@ type VolumeReport struct {
 	// Imported is set if an import has brought the files, and no task has used them since.
 	Imported bool `json:",omitzero"`
 	// Pristine is set if it is an anonymous volume, and the node has found no data in it: its files are at most those
-	// that an image gave it. Such a volume holds no task.
+	// that an image gave it, or it is scratch space. Such a volume holds no task.
 	Pristine bool `json:",omitzero"`
 }
 

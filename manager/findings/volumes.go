@@ -47,13 +47,16 @@ func (in Input) volumes() (out []Finding) {
 	return out
 }
 
-// split reports replicas that see different files, or that have left files behind.
-func (in Input) split(s model.Service) []Finding {
-	found, fix := volumeplacement.In(in.View).Split(&s)
-	if found == "" {
-		return nil
+// split reports replicas that see different files, and tasks that have left files behind.
+func (in Input) split(s model.Service) (out []Finding) {
+	f := volumeplacement.In(in.View)
+	if found, fix := f.Split(&s); found != "" {
+		out = append(out, ServiceObject(s).note("volumes", found, fix))
 	}
-	return []Finding{ServiceObject(s).note("volumes", found, fix)}
+	if found, fix := f.Stranded(&s); found != "" {
+		out = append(out, ServiceObject(s).note("volumes", found, fix))
+	}
+	return out
 }
 
 // misplaced reports tasks that run on an empty or outdated volume, while another node has the current one.

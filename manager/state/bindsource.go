@@ -6,6 +6,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/model"
@@ -22,6 +23,7 @@ func (c ReportBinds) apply(x *tx) *Rejection {
 	for _, report := range c.Reports {
 		b, isCurrent := x.s.BindSource(report.Path, n.ID)
 		if !isCurrent || b.BindReport != report {
+			b.Stranded = x.isStranded(b, report, n)
 			b.BindReport = report
 			put(x, b)
 		}
@@ -30,6 +32,32 @@ func (c ReportBinds) apply(x *tx) *Rejection {
 		remove[model.BindSource](x, model.BindSourceID(unused, n.ID))
 	}
 	return nil
+}
+
+// returnTime is the time in which a node that has returned stops its replaced tasks, and reports their last writes.
+const returnTime = time.Minute
+
+// isStranded returns BindSource.Stranded for a record that gets a new report. It ends when the folder is emptied, or
+// chosen again.
+func (x *tx) isStranded(was model.BindSource, now model.BindReport, n model.Node) bool {
+	hadWriter := !now.Chosen.IsZero() && now.Chosen.Equal(was.Chosen)
+	if now.State != model.BindFilled || now.Remote || !hadWriter {
+		return false
+	}
+	changed := was.State == model.BindEmpty || (was.Digest != "" && was.Digest != now.Digest)
+	hasReturned := x.m.At.Before(n.Status.Since.Add(returnTime))
+	isLater := func(other *model.BindSource) bool { return other.Chosen.After(now.Chosen) }
+	return was.Stranded || (changed && hasReturned && slices.ContainsFunc(x.s.Shared().BindsAt(now.Path), isLater))
+}
+
+// BindsAt returns the records of a path, by node id.
+func (r Shared) BindsAt(path string) (all []*model.BindSource) {
+	for _, it := range r.s.binds.prefix(model.BindSourceID(path, "")) {
+		if it.v.Path == path { // a path may contain the separator
+			all = append(all, &it.v)
+		}
+	}
+	return all
 }
 
 // BindSource returns the record of a path on a node. If there is none, it returns one with model.BindUnknown. isCurrent

@@ -32,7 +32,9 @@ func BindReportsFromProto(all []*pb.BindReport) ([]model.BindReport, error) {
 
 // BindSourceToProto converts a record.
 func BindSourceToProto(s model.BindSource) *pb.BindSource {
-	return &pb.BindSource{Id: s.ID, Meta: metaTo(s.Meta), Node: string(s.Node), Report: bindReportTo(s.BindReport)}
+	return &pb.BindSource{
+		Id: s.ID, Meta: metaTo(s.Meta), Node: string(s.Node), Report: bindReportTo(s.BindReport), Stranded: s.Stranded,
+	}
 }
 
 // BindSourceFromProto converts a record.
@@ -43,6 +45,7 @@ func BindSourceFromProto(m *pb.BindSource) (model.BindSource, error) {
 func (d *decoder) bindSource(m *pb.BindSource) model.BindSource {
 	return model.BindSource{
 		ID: m.GetId(), Meta: d.meta(m.GetMeta()), Node: model.NodeID(m.GetNode()), BindReport: d.bindReport(m.GetReport()),
+		Stranded: m.GetStranded(),
 	}
 }
 

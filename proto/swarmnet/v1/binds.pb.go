@@ -259,10 +259,12 @@ func (x *BindReport) GetOwner() *FolderOwner {
 type BindSource struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The path, "@", and the node's id.
-	Id            string      `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Meta          *Meta       `protobuf:"bytes,2,opt,name=meta,proto3" json:"meta,omitempty"`
-	Node          string      `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
-	Report        *BindReport `protobuf:"bytes,4,opt,name=report,proto3" json:"report,omitempty"`
+	Id     string      `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Meta   *Meta       `protobuf:"bytes,2,opt,name=meta,proto3" json:"meta,omitempty"`
+	Node   string      `protobuf:"bytes,3,opt,name=node,proto3" json:"node,omitempty"`
+	Report *BindReport `protobuf:"bytes,4,opt,name=report,proto3" json:"report,omitempty"`
+	// The node has returned with other files than it had reported, after a writer had started elsewhere.
+	Stranded      bool `protobuf:"varint,5,opt,name=stranded,proto3" json:"stranded,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -323,6 +325,13 @@ func (x *BindSource) GetReport() *BindReport {
 		return x.Report
 	}
 	return nil
+}
+
+func (x *BindSource) GetStranded() bool {
+	if x != nil {
+		return x.Stranded
+	}
+	return false
 }
 
 // PlanBindsRequest has the services of a stack.
@@ -723,13 +732,14 @@ const file_swarmnet_v1_binds_proto_rawDesc = "" +
 	"\x06digest\x18\x05 \x01(\tR\x06digest\x122\n" +
 	"\x06chosen\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x06chosen\x12\x19\n" +
 	"\bleft_for\x18\a \x01(\tR\aleftFor\x12.\n" +
-	"\x05owner\x18\b \x01(\v2\x18.swarmnet.v1.FolderOwnerR\x05owner\"\x88\x01\n" +
+	"\x05owner\x18\b \x01(\v2\x18.swarmnet.v1.FolderOwnerR\x05owner\"\xa4\x01\n" +
 	"\n" +
 	"BindSource\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12/\n" +
-	"\x06report\x18\x04 \x01(\v2\x17.swarmnet.v1.BindReportR\x06report\"r\n" +
+	"\x06report\x18\x04 \x01(\v2\x17.swarmnet.v1.BindReportR\x06report\x12\x1a\n" +
+	"\bstranded\x18\x05 \x01(\bR\bstranded\"r\n" +
 	"\x10PlanBindsRequest\x127\n" +
 	"\bservices\x18\x01 \x03(\v2\x1b.swarmnet.v1.PlannedServiceR\bservices\x12%\n" +
 	"\x0epreferred_node\x18\x02 \x01(\tR\rpreferredNode\"\x9c\x01\n" +

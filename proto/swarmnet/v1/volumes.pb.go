@@ -108,7 +108,7 @@ type VolumeReport struct {
 	Remote bool `protobuf:"varint,12,opt,name=remote,proto3" json:"remote,omitempty"`
 	// An import has brought its files, and no task has used them since.
 	Imported bool `protobuf:"varint,13,opt,name=imported,proto3" json:"imported,omitempty"`
-	// It is an anonymous volume whose files are at most those that an image gave it.
+	// It is an anonymous volume whose files are at most those that an image gave it, or it is scratch space.
 	Pristine      bool `protobuf:"varint,14,opt,name=pristine,proto3" json:"pristine,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
