@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -92,7 +93,7 @@ func slotNames(all []volumeTask) string {
 }
 
 func (f Finder) describeDivergence(all copies) string {
-	return fmt.Sprintf("volume %s differs between %s", all[0].Name, f.describeCopies(all))
+	return fmt.Sprintf("%s differs between %s", f.DescribeVolume(all[0].Name), f.describeCopies(all))
 }
 
 // describeCandidates says why a person must choose among several copies of a volume, or accept an outdated one.
@@ -100,8 +101,8 @@ func (f Finder) describeCandidates(s source) string {
 	if s.head == nil || !s.head.Outdated {
 		return f.describeDivergence(s.candidates)
 	}
-	return fmt.Sprintf("volume %s has only an outdated copy, on %s; the current one was deleted, "+
-		"or its host must join again", s.Name, f.describeCopies(s.candidates))
+	return fmt.Sprintf("%s has only an outdated copy, on %s; the current one was deleted, "+
+		"or its host must join again", f.DescribeVolume(s.Name), f.describeCopies(s.candidates))
 }
 
 // Waiting returns the error for a task that waits for its data node or for a user's decision, with advice. nodeErr says
@@ -261,7 +262,7 @@ func (vt volumeTask) releaseAdvice(node model.NodeID) string {
 		}
 		for _, s := range vt.sources() {
 			if there, _ := vt.state.Volume(s.Name, node); !there.MayHaveData() {
-				effect += ", with " + s.Name + " empty"
+				effect += ", with " + strings.TrimPrefix(volumename.In(vt.Spec, s.Name), "volume ") + " empty"
 			}
 		}
 	}

@@ -101,11 +101,11 @@ func (vt volumeTask) locateByData(sources []source, holder model.NodeID) (loc Ho
 			// The volume has no data yet.
 		case loc.Node == "":
 			loc.Node = s.dataCopy.Node
-			firstData = "volume " + s.Name
+			firstData = vt.DescribeVolume(s.Name)
 		case loc.Node != s.dataCopy.Node:
 			loc.Choices = append(loc.Choices, loc.Node, s.dataCopy.Node)
-			loc.Undecided = fmt.Sprintf("%s is on %s, but volume %s on %s",
-				firstData, vt.describeNode(loc.Node), s.Name, vt.describeNode(s.dataCopy.Node))
+			loc.Undecided = fmt.Sprintf("%s is on %s, but %s on %s",
+				firstData, vt.describeNode(loc.Node), vt.DescribeVolume(s.Name), vt.describeNode(s.dataCopy.Node))
 		}
 	}
 	if loc.Undecided != "" && loc.Node != "" { // that node is then only one of the choices

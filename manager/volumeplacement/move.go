@@ -182,7 +182,7 @@ func (vt volumeTask) checkTaskMove(to model.Node, force bool) error {
 			return perNodeVolumeError(vt.service, u.Name)
 		}
 		if there, _ := vt.state.Volume(u.Name, to.ID); there.Lost() {
-			return fmt.Errorf("%s also needs volume %s, which is missing on %s", vt.SlotName(), u.Name, to.Name())
+			return fmt.Errorf("%s also needs %s, which is missing on %s", vt.SlotName(), vt.DescribeVolume(u.Name), to.Name())
 		}
 	}
 	// Bind mounts have no data until a task has used the slot's node.
