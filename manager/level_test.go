@@ -18,11 +18,15 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// TestLevelWaitsForAllManagers lets one manager keep the cluster at the previous release's level. When that manager
-// allows more, the level rises automatically.
+// TestLevelWaitsForAllManagers lets one manager keep the cluster at the previous release's level, so that newer commands
+// are refused. When that manager allows more, the level rises automatically.
 func TestLevelWaitsForAllManagers(t *testing.T) {
 	m1 := initAtLevel(t, version.MinLevel)
 	m2 := m1.addManager(t, "m2")
+	proposeNewer := func() error {
+		_, err := m2.Propose(t.Context(), "test", state.TieTask{})
+		return err
+	}
 	held := func(want ...model.NodeID) {
 		t.Helper()
 		testwait.NoError(t, "the leader names the managers that hold the level back", func() error {
@@ -33,8 +37,8 @@ func TestLevelWaitsForAllManagers(t *testing.T) {
 		})
 	}
 	held(m1.cfg.Identity.NodeID())
-	if level := m2.View().Level(); level != version.MinLevel {
-		t.Fatalf("the cluster has level %d", level)
+	if err := proposeNewer(); !strings.Contains(fmt.Sprint(err), "needs feature level 12, and the cluster has 11") {
+		t.Fatalf("at level %d: %v", m2.View().Level(), err)
 	}
 	m1.cfg.MaxLevel, m1.cfg.Bootstrap = 0, nil
 	m1 = m1.restart(t)
@@ -47,6 +51,7 @@ func TestLevelWaitsForAllManagers(t *testing.T) {
 		})
 	}
 	held()
+	succeeds(t, proposeNewer())
 }
 
 // The log of this cluster begins at level 9, as if an older release had written it.

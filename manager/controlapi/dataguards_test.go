@@ -138,6 +138,11 @@ func (c *dataCluster) store(s model.ServiceSpec, refusal string) {
 	if refusal != "" && c.s != before {
 		c.t.Fatal("a refusal has changed the state")
 	}
+	for n := range c.s.Nodes() { // tasks wait for these reports, which here say nothing
+		for path := range c.s.BindPaths() {
+			c.apply(state.ReportBinds{Node: n.ID, Epoch: n.Epoch, Reports: []model.BindReport{{Path: path}}})
+		}
+	}
 	c.settle()
 }
 
