@@ -41,9 +41,9 @@ A service may not start writing to a volume beside one that the files no longer 
 rename. With --prune, the old service stops first, even with --detach.
 
 A service that binds a relative path, such as ./data, runs on the nodes that have it. If none has
-it, a folder is created on one node, and a small read-only file is sent as a config. A service stays
-with the data of any writable bind, and anonymous volumes outlive their tasks. A stack keeps --compose
-in later deploys, unless you pass --compose=false.
+it, a folder is created on one node, and a small read-only file is sent as a config. Anonymous volumes
+outlive their tasks. They and writable binds keep a task on its node only while they have data: see
+swarmnet service holds. A stack keeps --compose in later deploys, unless you pass --compose=false.
 
 A job runs again if it has failed or changed in more than its constraints, or with --rerun-jobs.
 

@@ -271,7 +271,7 @@ command again, or name the source as NODE to cancel the move.`,
 			return a.awaitRelocated(cmd.Context(), w, services)
 		}}
 	w.add(cmd)
-	cmd.Flags().BoolVar(&req.Force, "force", false, "also move tasks with writable bind mounts, whose files stay")
+	cmd.Flags().BoolVar(&req.Force, "force", false, "also move tasks whose bind mounts have files that the new node lacks")
 	return cmd
 }
 
