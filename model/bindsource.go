@@ -8,7 +8,7 @@ type BindState uint8
 const (
 	BindUnknown   BindState = iota // the node cannot tell
 	BindMissing                    // the path does not exist
-	BindEmpty                      // an empty directory
+	BindEmpty                      // a directory that is empty, or has only such files as .gitkeep
 	BindFilled                     // a file, or any other directory
 	BindSpecial                    // a socket, a device or a pipe
 	BindUnmounted                  // the file system on which it was is not mounted

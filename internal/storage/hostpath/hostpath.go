@@ -79,6 +79,9 @@ func isEmpty(dir string) bool {
 // describe returns the report of a path, without a digest. The directory records has the node's records, or is "".
 func describe(path string, s stamp, records string, mounts mountTable) model.BindReport {
 	r := model.BindReport{Path: path, State: s.state(path), Storage: s.storage()}
+	if r.State == model.BindFilled && hasOnlyPlaceholders(path) { // such a folder must not compete with one that has data
+		r.State = model.BindEmpty
+	}
 	if s.isDir() {
 		r.Owner = s.owner
 	}

@@ -60,6 +60,14 @@ func TestDigestsAreEqualExactlyForEqualFiles(t *testing.T) {
 	}
 }
 
+// Otherwise the first task of a service could start in a fresh checkout, although another node has the uploads.
+func TestAFolderWithOnlyPlaceholdersIsEmpty(t *testing.T) {
+	fresh, used := reportOf(folder(t, ".gitkeep=", ".gitignore=*")), reportOf(folder(t, ".gitkeep=", "photo="))
+	if fresh.State != model.BindEmpty || used.State != model.BindFilled {
+		t.Errorf("a fresh checkout is %+v, and one with an upload %+v", fresh, used)
+	}
+}
+
 func TestLargeSourcesHaveNoDigest(t *testing.T) {
 	var names []string
 	for i := range maxFiles {
