@@ -25,6 +25,8 @@ func (in Input) unplaced(s model.Service, status model.ServiceStatus) (out []Fin
 			f := Finding{Object: o, Finding: doctor.WaitingSlot(p)}
 			slot, _ := in.View.Slot(s.ID, t.Slot)
 			switch restore := volumeplacement.In(in.View).RestoreAdvice(t); {
+			case in.lacksFileSystem(t, slot.Node):
+				f.Cure = p.Cause.Advice
 			case restore == "" || slot.Node == "":
 			case in.View.Shared().Node(slot.Node) == nil:
 				f.Cure = restore + "; or " + p.Cause.Advice
@@ -51,6 +53,16 @@ func (in Input) unplaced(s model.Service, status model.ServiceStatus) (out []Fin
 		}
 	}
 	return append(out, causes.all()...)
+}
+
+// lacksFileSystem reports whether a node is up, but has not mounted the file system of one of a task's bind mounts.
+func (in Input) lacksFileSystem(t *model.Task, node model.NodeID) bool {
+	n := in.View.Shared().Node(node)
+	takesTasks := n != nil && n.Status.State == model.NodeReady && n.Spec.Availability == model.AvailabilityActive
+	return takesTasks && slices.ContainsFunc(t.Spec.Mounts, func(m model.Mount) bool {
+		source, _ := in.View.BindSource(m.Source, node)
+		return source.State == model.BindUnmounted
+	})
 }
 
 // whyNoNode explains why no active node meets the constraints of a service. found is empty if one does.
