@@ -128,6 +128,9 @@ func (l *Lab) Start(ctx context.Context, node string, daemonArgs ...string) erro
 	return l.startDaemon(ctx, node, daemonArgs)
 }
 
+// PowerOn boots a node that has no power, but does not start its daemon. A test can mount file systems before Start.
+func (l *Lab) PowerOn(ctx context.Context, node string) error { return l.boot(ctx, node) }
+
 // StartVersion starts the daemon of a node that has power with another swarmnet than the lab's: an older version, say.
 func (l *Lab) StartVersion(ctx context.Context, node, binary string, daemonArgs ...string) error {
 	if err := ctx.Err(); err != nil {
