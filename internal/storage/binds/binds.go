@@ -12,26 +12,32 @@ import (
 )
 
 // Within reports whether a path is a directory itself, or below it.
-func Within(p, dir string) bool { return strings.HasPrefix(p+"/", dir+"/") }
+func Within(p, dir string) bool {
+	rest, found := strings.CutPrefix(p, dir)
+	return found && (rest == "" || rest[0] == '/')
+}
 
 // Overlap reports whether one of two paths is within the other.
 func Overlap(a, b string) bool { return Within(a, b) || Within(b, a) }
 
-// OfSystem reports whether a path is, by its name, a socket, a device or another part of each node's system. Such
-// a path is not data: it keeps no task on a node, and is neither backed up nor restored.
-func OfSystem(source string) bool {
-	const trees = `/dev /proc /sys /lib/modules /usr/lib/modules /etc/localtime /etc/timezone /etc/machine-id
-		/run/dbus /run/udev /run/systemd /run/containerd /run/swarmnet /run/user /tmp/.X11-unix`
-	single := []string{ // without the paths below them
+var (
+	systemTrees = strings.Fields(`/dev /proc /sys /lib/modules /usr/lib/modules /etc/localtime /etc/timezone
+		/etc/machine-id /run/dbus /run/udev /run/systemd /run/containerd /run/swarmnet /run/user /tmp/.X11-unix`)
+	systemPaths = []string{ // without the paths below them
 		"/", "/run", "/etc/hostname", "/etc/hosts", "/etc/os-release", "/etc/resolv.conf",
 		"/var/lib/docker", "/var/lib/docker/containers", model.DockerVolumes,
 	}
+)
+
+// OfSystem reports whether a path is, by its name, a socket, a device or another part of each node's system. Such
+// a path is not data: it keeps no task on a node, and is neither backed up nor restored.
+func OfSystem(source string) bool {
 	if Within(source, "/var/run") {
 		source = strings.TrimPrefix(source, "/var")
 	}
 	socket := slices.Contains([]string{".sock", ".socket"}, path.Ext(source))
-	inTree := slices.ContainsFunc(strings.Fields(trees), func(dir string) bool { return Within(source, dir) })
-	return socket || inTree || slices.Contains(single, path.Clean(source))
+	inTree := slices.ContainsFunc(systemTrees, func(dir string) bool { return Within(source, dir) })
+	return socket || inTree || slices.Contains(systemPaths, path.Clean(source))
 }
 
 // NamesFile reports whether both paths of a bind have an extension like app.yml, and unlike conf.d, .ssh and v1.6.
