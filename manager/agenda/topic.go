@@ -1,6 +1,7 @@
 package agenda
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
@@ -92,18 +93,20 @@ func (c change) topics(r state.Ref) {
 		c.emit(Volumes)
 		both(c, state.Shared.Slot, r, func(sl *model.Slot) {
 			c.wake(sl.Service)
-			if v := c.after.Service(sl.Service); v != nil {
-				c.bindsOf(v)
-			}
 			for _, a := range sl.Addrs {
 				c.emit(Addresses(a.Network))
 			}
 		})
+		if sl := cmp.Or(c.after.Slot(r.ID), c.before.Slot(r.ID)); sl != nil {
+			c.bindsOf(c.after.Service(sl.Service))
+		}
 	case state.KindVolume:
 		c.emit(Volumes)
 		both(c, state.Shared.Volume, r, c.volume)
 	case state.KindBind:
-		both(c, state.Shared.Bind, r, func(b *model.BindSource) { c.bindPath(b.Path) })
+		if b := cmp.Or(c.after.Bind(r.ID), c.before.Bind(r.ID)); b != nil {
+			c.bindSource(b.Path)
+		}
 	case state.KindSecret:
 		c.emit(Secrets)
 		both(c, state.Shared.Secret, r, func(s *model.Secret) {
@@ -141,9 +144,20 @@ func (c change) wake(id model.ServiceID) {
 func (c change) volume(v *model.VolumeCopy) {
 	for sl := range c.after.SlotsOn(v) {
 		c.wake(sl.Service)
-		if service := c.after.Service(sl.Service); service != nil {
-			c.bindsOf(service)
-		}
+		c.bindsOf(c.after.Service(sl.Service))
+	}
+}
+
+// bindSource wakes the services that see a path. Its files may hold one of them, which then holds the sharers of its
+// other folders.
+func (c change) bindSource(path string) {
+	paths := []string{path}
+	for _, v := range c.after.ServicesByBind(path) {
+		paths = append(paths, binds.Written(v.Spec.Task)...)
+	}
+	slices.Sort(paths)
+	for _, p := range slices.Compact(paths) {
+		c.bindPath(p)
 	}
 }
 
@@ -155,12 +169,13 @@ func (c change) bindPath(path string) {
 	}
 }
 
-// bindsOf wakes the services that may follow the bind mounts to which a service writes.
+// bindsOf wakes the services that may follow the bind mounts to which a service writes. v may be nil.
 func (c change) bindsOf(v *model.Service) {
-	for _, m := range binds.Watched(v.Spec.Task) {
-		if !m.ReadOnly {
-			c.bindPath(m.Source)
-		}
+	if v == nil {
+		return
+	}
+	for _, path := range binds.Written(v.Spec.Task) {
+		c.bindPath(path)
 	}
 }
 
