@@ -25,12 +25,22 @@ func PlanReleases(v *state.State, first state.ReleaseSlot, now time.Time) (plan 
 		return plan, fmt.Errorf("a deploy of an older swarmnet has constrained service %s to its node: upgrade all "+
 			"managers, and deploy its stack again", service.Spec.Name)
 	}
-	d, task := state.NewDraft(v, now), new(service.NextTask(first.Slot))
-	tasks := []*model.Task{task}
-	if slot, _ := v.Slot(first.Service, first.Slot); slot.Node != first.Node {
-		tasks = append(tasks, volumeplacement.In(v).FolderSharers(task)...)
+	d, finder := state.NewDraft(v, now), volumeplacement.In(v)
+	queue := []*model.Task{new(service.NextTask(first.Slot))}
+	isQueued := map[string]bool{model.SlotID(first.Service, first.Slot): true}
+	enqueue := func(tasks []*model.Task) {
+		for _, t := range tasks {
+			if id := model.SlotID(t.Service, t.Slot); !isQueued[id] {
+				isQueued[id] = true
+				queue = append(queue, t)
+			}
+		}
 	}
-	for i, t := range tasks {
+	for i := 0; i < len(queue); i++ {
+		t := queue[i]
+		if was, _ := v.Slot(t.Service, t.Slot); was.Node != first.Node {
+			enqueue(finder.FolderSharers(t))
+		}
 		if slot, _ := d.View().Slot(t.Service, t.Slot); i > 0 && slot.Node == first.Node { // its volumes have taken it along
 			plan.Tasks = append(plan.Tasks, t)
 			continue
@@ -41,7 +51,7 @@ func PlanReleases(v *state.State, first state.ReleaseSlot, now time.Time) (plan 
 			return Releases{}, err
 		}
 		if i > 0 {
-			plan.Notes = append(plan.Notes, task.SlotName()+" takes "+t.SlotName()+" along, because they share a folder")
+			plan.Notes = append(plan.Notes, queue[0].SlotName()+" takes "+t.SlotName()+" along, because they share a folder")
 		}
 		plan.Notes = append(plan.Notes, notes...)
 		if release == nil {
@@ -52,6 +62,26 @@ func PlanReleases(v *state.State, first state.ReleaseSlot, now time.Time) (plan 
 		}
 		plan.Commands = append(plan.Commands, release)
 		plan.Tasks = append(plan.Tasks, t)
+		enqueue(carriedWithBinds(v, release))
 	}
 	return plan, nil
+}
+
+// carriedWithBinds returns the next tasks of the slots that a release takes along for their volumes, if they also have
+// bind mounts. They leave those behind, too.
+func carriedWithBinds(v *state.State, cmd state.Command) (tasks []*model.Task) {
+	release, _ := cmd.(state.ReleaseSlot)
+	if release.Decision == nil {
+		return nil
+	}
+	for _, id := range release.Decision.Carried {
+		slot := v.Shared().Slot(id)
+		if slot == nil { // a new sidecar has not run yet
+			continue
+		}
+		if next := v.Shared().Service(slot.Service).NextTask(slot.Number); binds.Watched(next.Spec) != nil {
+			tasks = append(tasks, &next)
+		}
+	}
+	return tasks
 }
