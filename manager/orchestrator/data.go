@@ -33,12 +33,13 @@ func (s *servicePlanner) followData() {
 
 // tieTasks brings Task.Tied and Task.Untied up to date.
 func (s *servicePlanner) tieTasks(tasks []*model.Task) {
-	tier := volumeplacement.Tier{Finder: volumeplacement.In(s.draft.View())}
+	decider := volumeplacement.TieDecider{Finder: volumeplacement.In(s.draft.View())}
 	for _, t := range tasks {
 		if binds.Watched(t.Spec) != nil { // the other nodes and services decide whether those hold it
 			s.planAgainOn(agenda.Nodes)
 		}
-		if tied, untied := tier.Tie(t); tied != t.Tied || untied != t.Untied {
+		tied, untied := decider.Tie(t)
+		if tied != t.Tied || untied != t.Untied {
 			s.draft.Do(state.TieTask{Task: t.ID, Tied: tied, Untied: untied})
 		}
 	}

@@ -18,6 +18,8 @@ import (
 	"github.com/swarmnet/swarmnet/model"
 )
 
+const labelStack = "com.docker.stack.namespace"
+
 // disks has what the nodes have at the sources of bind mounts, by model.BindSourceID. Unless a script says otherwise,
 // paths below /app are missing, those below /local have other files on each node, and all others are on a share.
 type disks struct {
@@ -166,7 +168,7 @@ func (c *cluster) deploy(input string, relative bool) (lines []string) {
 		for _, a := range parsed {
 			args[a.Key] = a.Vals
 		}
-		spec, specErr := c.serviceSpec(model.ServiceSpec{Name: name, Labels: map[string]string{}}, args)
+		spec, specErr := c.serviceSpec(model.ServiceSpec{Name: name, Labels: map[string]string{labelStack: "app"}}, args)
 		if err = cmp.Or(err, specErr); err != nil {
 			c.t.Fatal(err)
 		}

@@ -3,7 +3,6 @@ package scheduler
 import (
 	"slices"
 
-	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/manager/volumeplacement"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -57,48 +56,35 @@ func (p *planner) holdForBindReports(t *model.Task) bool {
 	return node != ""
 }
 
-// lastWrites is the subject of the cause of a task that waits for the end of its predecessor.
-const lastWrites = "last-writes"
+// These are the subjects of the causes of tasks that wait for the end of their predecessor, or of another writer.
+const (
+	lastWrites         = "last-writes"
+	lastWritesOfSharer = "last-writes-of-sharer"
+)
 
 // AwaitsLastWrites reports whether a task gets its node only when the one before it has ended.
-func AwaitsLastWrites(t *model.Task) bool {
-	return t.Status.State == model.TaskPending && t.Status.Cause.Code == model.CausePassing && t.Status.Cause.Subject == lastWrites
+func AwaitsLastWrites(t *model.Task) bool { return waitsFor(t, lastWrites) }
+
+func waitsFor(t *model.Task, subject string) bool {
+	return t.Status.State == model.TaskPending && t.Status.Cause.Code == model.CausePassing && t.Status.Cause.Subject == subject
 }
 
-// holdForLastWrites lets a task wait if it would leave a node on which its predecessor, or one of its sidecars', may yet
-// write data. Many programs save when they stop. It reports whether the task waits.
+// holdForLastWrites lets a task wait if it, or one of its sidecars, would go to a node without files that are yet to be
+// written. It reports whether the task waits.
 func (p *planner) holdForLastWrites(t *model.Task, to model.NodeID) bool {
 	tasks := []*model.Task{t}
 	for _, v := range p.view.Sidecars(p.view.Service(t.Service)) {
 		tasks = append(tasks, new(v.NextTask(t.Slot)))
 	}
-	if t.Slot == 0 || !slices.ContainsFunc(tasks, func(next *model.Task) bool { return p.mayStillWrite(next, to) }) {
-		return false
+	tasks = slices.DeleteFunc(tasks, func(next *model.Task) bool { return next.Slot == 0 || len(next.Spec.Mounts) == 0 })
+	if slices.ContainsFunc(tasks, func(next *model.Task) bool { return p.finder.AwaitsPredecessor(next, to) }) {
+		p.recordReason(t, model.CausePassing.Of(lastWrites).Errorf("waiting for the task before it to end"))
+		return true
 	}
-	p.recordReason(t, model.CausePassing.Of(lastWrites).Errorf("waiting for the task before it to end"))
-	return true
-}
-
-// mayStillWrite reports whether a task on another node than to may yet make a mount of next hold their slot.
-func (p *planner) mayStillWrite(next *model.Task, to model.NodeID) bool {
-	slot, _ := p.draft.View().Slot(next.Service, next.Slot)
-	mayBecomeHold := func(m model.Mount) bool {
-		if !binds.MayHoldData(m) {
-			return m.Anonymous() && !m.Scratch()
-		}
-		source, _ := p.draft.View().BindSource(m.Source, slot.Node)
-		return !source.Remote && source.State != model.BindSpecial
-	}
-	if !slices.ContainsFunc(next.Spec.Mounts, mayBecomeHold) || p.draft.View().Level() < model.DataLevel {
-		return false
-	}
-	spec := p.view.Service(next.Service).Spec
-	if slot.Released || slot.Node == to || spec.Mode.IsJob() || !binds.FollowsData(spec) {
-		return false
-	}
-	for o := range p.view.TasksBeside(next) {
-		mayRun := o.Status.State >= model.TaskAssigned && !o.Status.State.Terminal()
-		if mayRun && o.Node == slot.Node && p.view.Node(o.Node).Status.State == model.NodeReady {
+	for _, next := range tasks {
+		if o := p.finder.StoppingSharer(next, to); o != nil {
+			const text = "waiting for %s to end, because they share a folder"
+			p.recordReason(t, model.CausePassing.Of(lastWritesOfSharer).Errorf(text, o.SlotName()))
 			return true
 		}
 	}

@@ -69,6 +69,9 @@ func (p *planner) watchInputs(w *agenda.Wait, t *model.Task) {
 	if isOwnerOrSidecar(p.view, t) {
 		w.On(agenda.Room, agenda.Volumes)
 	}
+	if waitsFor(t, lastWritesOfSharer) {
+		w.On(agenda.Tasks)
+	}
 }
 
 // placeIfTied handles a task that its owner or its data ties to a node: it assigns the task, or lets it wait. It

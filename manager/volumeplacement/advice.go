@@ -266,7 +266,7 @@ func (vt volumeTask) releaseAdvice(node model.NodeID) string {
 			}
 		}
 	}
-	if carried := vt.slotsCarriedTo(node); carried != nil {
+	if carried := slices.Concat(vt.slotsCarriedTo(node), vt.folderSharersLeaving(node)); carried != nil {
 		effect += ", together with " + slotNames(carried)
 	}
 	return vt.releaseCommand(node) + effect
@@ -277,7 +277,8 @@ func (vt volumeTask) releaseAdvice(node model.NodeID) string {
 func (vt volumeTask) releaseCommand(node model.NodeID) string {
 	flags := ""
 	mayRun := func(m volumeTask) bool { return m.isWriter() && vt.isReady(m.slot.Node) }
-	if vt.hasLiveTask() || slices.ContainsFunc(vt.slotsCarriedTo(node), mayRun) {
+	stopsSharer := takesTasks(vt.state.Shared().Node(vt.slot.Node)) && len(vt.folderSharersLeaving(node)) > 0
+	if vt.hasLiveTask() || stopsSharer || slices.ContainsFunc(vt.slotsCarriedTo(node), mayRun) {
 		flags = "--stop "
 	}
 	if node != "" {

@@ -8,15 +8,23 @@ import (
 
 // This file compares what the nodes have reported about the source of a bind mount.
 
-func (f Finder) bindSource(path string, node model.NodeID) model.BindSource {
-	s, _ := f.state.BindSource(path, node)
-	return s
+// bindSource returns the record of a path on a node, or one with model.BindUnknown. It must not be changed.
+func (f Finder) bindSource(path string, node model.NodeID) *model.BindSource {
+	id := model.BindSourceID(path, node)
+	if s := f.state.Shared().Bind(id); s != nil {
+		return s
+	}
+	return &model.BindSource{ID: id, Node: node, Path: path}
 }
 
-func exists(s model.BindSource) bool { return s.State.Exists() }
+func exists(s *model.BindSource) bool { return s.State.Exists() }
 
-func isOn(node model.NodeID) func(model.BindSource) bool {
-	return func(s model.BindSource) bool { return s.Node == node }
+func hasState(state model.BindState) func(*model.BindSource) bool {
+	return func(s *model.BindSource) bool { return s.State == state }
+}
+
+func isOn(node model.NodeID) func(*model.BindSource) bool {
+	return func(s *model.BindSource) bool { return s.Node == node }
 }
 
 // AwaitsBindReport reports whether a node is about to report a path for the first time.
@@ -28,7 +36,7 @@ func (f Finder) AwaitsBindReport(path string, n *model.Node) bool {
 
 // hasFilesOf reports whether a task loses nothing by going from the node of a source to another. Where a node cannot
 // tell, it would.
-func (f Finder) hasFilesOf(from model.BindSource, node model.NodeID) bool {
+func (f Finder) hasFilesOf(from *model.BindSource, node model.NodeID) bool {
 	to := f.bindSource(from.Path, node)
 	switch {
 	case from.Node == node, from.State == model.BindSpecial, from.Storage != "" && from.Storage == to.Storage:
@@ -45,7 +53,7 @@ func (f Finder) hasFilesOf(from model.BindSource, node model.NodeID) bool {
 }
 
 // isOnlyCopy reports whether a source has files that no other node could give to the task now.
-func (b *Binds) isOnlyCopy(s model.BindSource) bool {
+func (b *Binds) isOnlyCopy(s *model.BindSource) bool {
 	if s.State == model.BindEmpty || (s.Remote && s.State != model.BindUnmounted) {
 		return false
 	}
@@ -59,13 +67,19 @@ func takesTasks(n *model.Node) bool {
 		n.Status.Stopping != model.StopsHost
 }
 
-// lastChosen returns the source that a writer has used last, unless it has been deleted since.
-func lastChosen(sources []model.BindSource) (last model.BindSource, found bool) {
+// isOnSharedStorage reports whether another node sees the very folder of a source, and not a copy.
+func (b *Binds) isOnSharedStorage(s *model.BindSource) bool {
+	isSameFolder := func(o *model.BindSource) bool { return o.Node != s.Node && o.Storage == s.Storage }
+	return s.Remote || (s.Storage != "" && slices.ContainsFunc(b.sourcesOf(s.Path), isSameFolder))
+}
+
+// lastChosen returns the source that a writer has used last, or nil. One that has been deleted does not count.
+func lastChosen(sources []*model.BindSource) (last *model.BindSource) {
 	for _, s := range sources {
-		if s.State != model.BindMissing && s.Chosen.After(last.Chosen) {
+		isLater := last == nil || s.Chosen.After(last.Chosen)
+		if s.State != model.BindMissing && !s.Chosen.IsZero() && isLater {
 			last = s
-			found = true
 		}
 	}
-	return last, found
+	return last
 }

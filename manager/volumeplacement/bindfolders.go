@@ -19,11 +19,11 @@ func (p *bindPlanner) checkSource(t *plannedTask, b PlannedBind, all []*plannedT
 	if m.Source == "" || missing == nil {
 		return
 	}
-	if p.nodesWith(t.nodes, b.Path, model.BindEmpty, model.BindFilled, model.BindSpecial) == nil {
-		if !p.checkAbsentSource(t, b, m, all) {
-			return
-		}
-	} else if t.Slot == globalSlot && b.Relative {
+	isAbsent := p.nodesWith(t.nodes, b.Path, model.BindEmpty, model.BindFilled, model.BindSpecial) == nil
+	if isAbsent && !p.checkAbsentSource(t, b, m, all) {
+		return
+	}
+	if !isAbsent && t.Slot == globalSlot && b.Relative { // it runs only where the source is
 		return
 	}
 	spec := t.service.Spec
@@ -31,12 +31,13 @@ func (p *bindPlanner) checkSource(t *plannedTask, b PlannedBind, all []*plannedT
 	isShared := slices.ContainsFunc(all, func(o *plannedTask) bool { return o.writesAround(b.Path) })
 	needsManyNodes := spec.SpreadsVolumes() && (m.Scratch() || wantsPerNodeVolumes(spec))
 	switch {
-	case !b.MayCreate || (m.CreateSource && !isShared):
+	case !b.MayCreate:
+	case m.CreateSource && !isShared: // each task creates it
 	case t.Slot == globalSlot: // it also gets future nodes
 		p.Folders = append(p.Folders, model.BindSource{Path: b.Path})
 		p.note(Decision, t, b.Path, "%s is created on %s as an empty folder", b.Path, p.nodeNames(missing))
-	case hasFiles && !m.Scratch():
-	case needsManyNodes, !b.Relative && !isShared:
+	case hasFiles && !m.Scratch(): // the tasks go to those files
+	case needsManyNodes, !b.Relative && !isShared: // any node may get a task
 		if !t.hasMounted(b.Path) || m.Scratch() {
 			p.createOn(t, b.Path, filter(missing, p.isReady))
 		}
@@ -63,14 +64,16 @@ func (p *bindPlanner) checkAbsentSource(t *plannedTask, b PlannedBind, m model.M
 	elsewhere := p.nodesWith(p.allNodes(), b.Path, model.BindFilled)
 	silent := p.nodesWith(t.nodes, b.Path, model.BindUnknown)
 	unmounted := p.nodesWith(t.nodes, b.Path, model.BindUnmounted)
+	mayReturn := silent != nil || unmounted != nil
+	hasLostData := isData && t.slot.Used
 	switch {
 	case !isData && !b.Relative, m.Scratch() && b.MayCreate: // as in Swarm, tasks fail until a user creates it
 		return true
-	case t.hasMounted(b.Path) && (silent != nil || unmounted != nil || t.slot.Used && isData): // its tasks say why they wait
+	case t.hasMounted(b.Path) && (mayReturn || hasLostData): // its tasks say why they wait
 	case elsewhere != nil && (b.Relative || t.writersOf(m) == nil):
 		p.note(Refusal, t, b.Path, "%s is only on %s, which the constraints exclude: copy it to %s",
 			b.Path, p.nodeNames(elsewhere), p.Name(t.nodes[0]))
-	case !b.MayCreate && !b.Relative:
+	case !b.MayCreate && !b.Relative: // it is left to its user
 	case b.OnClient:
 		p.note(Refusal, t, b.Path, "no node has %s: copy it to one; only small files that are mounted with :ro are sent",
 			b.Path)
@@ -146,7 +149,7 @@ func (p *bindPlanner) createFolders(group []*plannedTask) {
 	for _, t := range group {
 		for _, b := range t.toAdd {
 			for _, id := range p.nodesWith(t.nodes, b.Path, model.BindMissing) {
-				assumed = append(assumed, p.bindSource(b.Path, id))
+				assumed = append(assumed, *p.bindSource(b.Path, id))
 				p.assume(model.BindSource{Node: id, Path: b.Path, State: model.BindEmpty})
 			}
 		}

@@ -160,15 +160,16 @@ func (t *plannedTask) mountOf(path string) (found model.Mount) {
 // removed or is excluded. If a user has put the files on another node, the slot goes there.
 func (p *bindPlanner) followMovedFolders(t *plannedTask) {
 	home := t.slot.Node
-	for _, n := range t.binds().needs {
+	for _, n := range t.dataBinds().needs {
 		vanished := p.bindSource(n.Source, home).State == model.BindMissing
-		if !n.isOwn || n.holder == "" || (slices.Contains(t.nodes, home) && !vanished) {
+		isWithinReach := slices.Contains(t.nodes, home) && !vanished
+		if !n.isOwn || n.holder == "" || isWithinReach {
 			continue
 		}
 		filled := p.nodesWith(t.nodes, n.Source, model.BindFilled)
-		hasOnlyFolders := t.volumeHolds() == nil && len(t.placedSlots(t.service)) == len(t.folderSharersOf(t.Service))
+		hasOneNode := len(t.placedSlots(t.service)) == len(t.slotsBeside(t.service))
 		switch {
-		case len(filled) == 1 && hasOnlyFolders:
+		case len(filled) == 1 && hasOneNode && t.volumeHolds() == nil:
 			p.note(Warning, t, n.Source, "the service leaves %s, which had the data of %s, and uses the copy on %s",
 				p.describeNode(home), n.Source, p.Name(filled[0]))
 			p.move(t, filled[0])
@@ -182,10 +183,6 @@ func (p *bindPlanner) followMovedFolders(t *plannedTask) {
 		}
 		return
 	}
-}
-
-func (vt volumeTask) folderSharersOf(id model.ServiceID) []volumeTask {
-	return filter(vt.folderSharers(), func(o volumeTask) bool { return o.Service == id })
 }
 
 func (p *bindPlanner) move(t *plannedTask, to model.NodeID) {
@@ -218,7 +215,7 @@ func (p *bindPlanner) describeNodes(t *plannedTask) {
 	switch {
 	case b.Undecided != "":
 		p.note(Warning, t, b.needs[0].Source, "the service waits for a decision: %s", b.Undecided)
-	case i < 0:
+	case i < 0: // it may run anywhere
 	case allowed == nil && isChanged:
 		p.note(Refusal, t, b.needs[i].Source, "no node has all the paths of the service: put them on one node")
 	case allowed == nil: // its tasks say why they wait

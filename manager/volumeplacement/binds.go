@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -20,75 +21,97 @@ type Binds struct {
 	Choice    model.NodeID
 
 	task     volumeTask
-	eligible []*model.Node // the nodes that meet the task's constraints
+	eligible []*model.Node                  // the nodes that meet the task's constraints
+	sources  map[string][]*model.BindSource // caches sourcesOf
 	needs    []bindNeed
 }
 
 // bindNeed is what one mount demands of a node.
 type bindNeed struct {
 	model.Mount
-	anchors []model.BindSource // if there are none, any files will do
-	// isOwn is set if the anchor is the slot's own node, and follows if the anchors are the nodes of other services.
-	isOwn, follows bool
+	anchors []*model.BindSource // if there are none, any files will do
+	isOwn   bool                // the anchor is the slot's own node
+	follows bool                // the anchors are the nodes of other services
 	// holder is the only usable node with the files to which the task writes, or "".
 	holder model.NodeID
 	// mustExist is set if some node has the source, so that a task need not fail elsewhere. A node may create it instead
 	// if newFolder is set.
 	mustExist bool
 	newFolder *model.Folder
+	// preferred has the nodes on which other services use the files.
 	preferred []model.NodeID
+	// avoided is the state of a source that makes its node a worse choice, if it is not model.BindUnknown.
+	avoided model.BindState
 }
+
+func (n bindNeed) isOwnNode(node model.NodeID) bool { return n.isOwn && n.anchors[0].Node == node }
 
 // Binds returns the demands of a task's bind mounts. The task need not exist yet. Below model.DataLevel, nodes report no
 // sources, and a slot only stays where it is Tied.
 func (f Finder) Binds(t *model.Task) Binds {
-	if t.Slot == 0 || binds.Watched(t.Spec) == nil || f.state.Level() < model.DataLevel {
+	if t.Slot == 0 || binds.Watched(t.Spec) == nil {
 		return Binds{}
 	}
 	return f.volumeTaskOf(t).binds()
 }
 
 func (vt volumeTask) binds() Binds {
-	b := vt.bindsByItself()
+	b := vt.anchorsOf(binds.Watched(vt.Spec))
+	if b.needs == nil {
+		return b
+	}
+	b.holdWithSharers()
+	b.dropUnreachableWriters()
 	for i := range b.needs {
-		if n := &b.needs[i]; n.isOwn && n.holder == "" && b.isHeldBySharer(*n) {
-			n.holder = vt.slot.Node
+		n := &b.needs[i]
+		n.mustExist = !n.CreateSource && slices.ContainsFunc(b.sourcesOf(n.Source), exists)
+		n.newFolder = b.folderToCreate(*n)
+		n.preferred = b.nodesToShare(*n)
+		n.avoided = b.stateToAvoid(*n)
+		if !n.isOwn {
+			b.noteUnheard(n.Source)
 		}
-	}
-	return b
-}
-
-// bindsByItself is binds, except that the slots which share a folder do not hold the task.
-func (vt volumeTask) bindsByItself() Binds {
-	mounts := binds.Watched(vt.Spec)
-	if mounts == nil || vt.service == nil || vt.state.Level() < model.DataLevel {
-		return Binds{}
-	}
-	b := Binds{task: vt}
-	matches := vt.Spec.Placement.Matcher()
-	for n := range vt.state.Shared().Nodes() {
-		if matches(*n) {
-			b.eligible = append(b.eligible, n)
-		}
-	}
-	for _, m := range mounts {
-		b.needs = append(b.needs, b.needOf(m))
 	}
 	for _, device := range binds.Devices(vt.Spec) {
 		m := model.Mount{Source: device, ReadOnly: true}
 		b.needs = append(b.needs, bindNeed{Mount: m, mustExist: slices.ContainsFunc(b.sourcesOf(device), exists)})
 	}
-	b.dropUnreachableWriters()
+	return b
+}
+
+// dataBinds is the cheap part of binds: it finds only the holders, and whether the task is Undecided.
+func (vt volumeTask) dataBinds() Binds {
+	b := vt.anchorsOf(dataMounts(vt.Spec))
+	b.holdWithSharers()
+	return b
+}
+
+// dataMounts returns the bind mounts whose reported files can hold a task.
+func dataMounts(t model.TaskSpec) []model.Mount { return filter(binds.Watched(t), binds.MayHoldData) }
+
+// anchorsOf finds the anchors of some mounts of the task, and the holders that follow from their files.
+func (vt volumeTask) anchorsOf(mounts []model.Mount) Binds {
+	if mounts == nil || vt.service == nil || vt.state.Level() < model.DataLevel {
+		return Binds{}
+	}
+	b := Binds{task: vt, sources: map[string][]*model.BindSource{}}
+	b.eligible = slices.AppendSeq(make([]*model.Node, 0, vt.state.NodeCount()), vt.state.Shared().Nodes())
+	if placement := vt.Spec.Placement; len(placement.Constraints)+len(placement.Platforms) > 0 {
+		matches := placement.Matcher()
+		b.eligible = slices.DeleteFunc(b.eligible, func(n *model.Node) bool { return !matches(*n) })
+	}
+	for _, m := range mounts {
+		b.needs = append(b.needs, b.needOf(m))
+	}
 	return b
 }
 
 // sourcesOf returns the records of a path on the eligible nodes.
-func (b *Binds) sourcesOf(path string) []model.BindSource {
-	all := make([]model.BindSource, len(b.eligible))
-	for i, n := range b.eligible {
-		all[i] = b.task.bindSource(path, n.ID)
+func (b *Binds) sourcesOf(path string) []*model.BindSource {
+	if b.sources[path] == nil {
+		b.sources[path] = ordered.Map(b.eligible, func(n *model.Node) *model.BindSource { return b.task.bindSource(path, n.ID) })
 	}
-	return all
+	return b.sources[path]
 }
 
 // noteUnheard sets Unheard if a node is about to report a path.
@@ -108,27 +131,24 @@ func (vt volumeTask) followsData() bool {
 	return binds.FollowsData(spec)
 }
 
-func (b *Binds) needOf(m model.Mount) bindNeed {
-	vt, sources := b.task, b.sourcesOf(m.Source)
-	n := bindNeed{Mount: m, mustExist: !m.CreateSource && slices.ContainsFunc(sources, exists)}
-	isSpecial := slices.ContainsFunc(sources, func(s model.BindSource) bool { return s.State == model.BindSpecial })
-	writesData := binds.MayHoldData(m) && vt.followsData() && !vt.isJob && !isSpecial
-	var sharers []model.BindSource
-	if vt.followsData() && !isSpecial {
-		sharers = b.sharersOf(m)
-	}
-	n.preferred = b.nodesToShare(m, sharers)
+// sharesFiles reports whether the task needs the files that other tasks write to a mount. A socket has none.
+func (b *Binds) sharesFiles(m model.Mount) bool {
+	return b.task.followsData() && !slices.ContainsFunc(b.sourcesOf(m.Source), hasState(model.BindSpecial))
+}
 
+func (b *Binds) needOf(m model.Mount) bindNeed {
+	vt, n := b.task, bindNeed{Mount: m}
 	own, hasUsed := vt.usedSource(m)
-	if writesData && hasUsed {
-		n.anchors = []model.BindSource{own}
-		n.isOwn = true
-		b.checkRestoredSlot(own, sources, sharers)
+	mayWriteData := binds.MayHoldData(m) && !vt.isJob && vt.followsData()
+	// Files on the slot's own node count, whatever the other nodes have at that path.
+	n.isOwn = mayWriteData && hasUsed && own.State != model.BindSpecial
+	writesData := n.isOwn || (mayWriteData && b.sharesFiles(m))
+	if n.isOwn {
+		n.anchors = []*model.BindSource{own}
+		b.checkRestoredSlot(m, own)
 	} else {
-		b.noteUnheard(m.Source)
-		n.anchors, n.follows = b.firstAnchors(m, sources, sharers, writesData)
+		n.anchors, n.follows = b.firstAnchors(m, writesData)
 	}
-	n.newFolder = b.folderToCreate(n, sources)
 	if writesData && len(n.anchors) == 1 && b.isOnlyCopy(n.anchors[0]) {
 		n.holder = n.anchors[0].Node
 	}
@@ -137,7 +157,7 @@ func (b *Binds) needOf(m model.Mount) bindNeed {
 
 // usedSource returns the record of a mount's source on the slot's node, and whether the slot has used it there. A node
 // that has not reported a source counts if the slot's last task has found it on a local disk.
-func (vt volumeTask) usedSource(m model.Mount) (_ model.BindSource, used bool) {
+func (vt volumeTask) usedSource(m model.Mount) (_ *model.BindSource, used bool) {
 	s := vt.bindSource(m.Source, vt.slot.Node)
 	hasFiles := s.State == model.BindFilled || s.State == model.BindUnmounted || (s.Remote && exists(s))
 	hasNode := vt.slot.Used && vt.slot.Node != "" && !vt.slot.Released
@@ -145,7 +165,7 @@ func (vt volumeTask) usedSource(m model.Mount) (_ model.BindSource, used bool) {
 }
 
 // checkRestoredSlot sets Undecided if a slot from a backup of the cluster has gone to another node since.
-func (b *Binds) checkRestoredSlot(own model.BindSource, sources, sharers []model.BindSource) {
+func (b *Binds) checkRestoredSlot(m model.Mount, own *model.BindSource) {
 	vt := b.task
 	if !vt.isFromBackup() {
 		return
@@ -153,12 +173,16 @@ func (b *Binds) checkRestoredSlot(own model.BindSource, sources, sharers []model
 	b.noteUnheard(own.Path)
 	b.Unheard = cmp.Or(b.Unheard, vt.unreportedNode())
 	leftFor := own.LeftFor
-	last, found := lastChosen(sources)
-	isOfOtherSlot := vt.service.Spec.SpreadsVolumes() || slices.ContainsFunc(sharers, isOn(last.Node))
-	if found && own.State != model.BindUnknown && last.Chosen.After(own.Chosen) && !isOfOtherSlot {
-		leftFor = vt.Finder.Name(last.Node)
+	if last := lastChosen(b.sourcesOf(own.Path)); last != nil {
+		if vt.hasFilesOf(last, own.Node) {
+			return
+		}
+		isOfOtherSlot := vt.service.Spec.SpreadsVolumes() || slices.ContainsFunc(b.sharersOf(m), isOn(last.Node))
+		if own.State != model.BindUnknown && last.Chosen.After(own.Chosen) && !isOfOtherSlot {
+			leftFor = vt.Finder.Name(last.Node)
+		}
 	}
-	if leftFor != "" && !vt.hasFilesOf(last, own.Node) {
+	if leftFor != "" {
 		b.Undecided = "it has left the copy of " + own.Path + " on " + vt.Finder.Name(own.Node) + " for " + leftFor
 		chosen, _ := vt.state.FindNode(leftFor)
 		b.Choice = chosen.ID
@@ -169,58 +193,57 @@ func (b *Binds) checkRestoredSlot(own model.BindSource, sources, sharers []model
 //   - the nodes on which other slots write to it;
 //   - the node that was chosen last, as by a service that has been removed;
 //   - the nodes that have files there.
-func (b *Binds) firstAnchors(m model.Mount, sources, sharers []model.BindSource, writesData bool,
-) (anchors []model.BindSource, follows bool) {
-	vt := b.task
-	filled := filter(sources, func(s model.BindSource) bool { return s.State == model.BindFilled && s.LeftFor == "" })
-	spec := vt.service.Spec
-	needsOwnNode := spec.SpreadsVolumes() && wantsPerNodeVolumes(spec)
+func (b *Binds) firstAnchors(m model.Mount, writesData bool) (anchors []*model.BindSource, follows bool) {
+	vt, spec := b.task, &b.task.service.Spec
+	needsOwnNode := spec.SpreadsVolumes() && wantsPerNodeVolumes(*spec)
+	if m.Scratch() || needsOwnNode {
+		return nil, false
+	}
+	if sharers := b.sharersOf(m); sharers != nil {
+		return narrowByPreference(sharers, func(s *model.BindSource) bool { return s.State != model.BindEmpty }), true
+	}
 	// An empty folder is no substitute for files beside the stack's file, nor for those on which a job works.
-	needsAnyFiles := (binds.Relative(spec) && !spec.SpreadsVolumes()) || (vt.isJob && !m.ReadOnly && vt.followsData())
-	switch {
-	case m.Scratch():
+	isBesideStackFile := binds.Relative(*spec) && !spec.SpreadsVolumes()
+	isWorkOfJob := vt.isJob && !m.ReadOnly && vt.followsData()
+	if needsFiles := writesData || isBesideStackFile || isWorkOfJob; !needsFiles || vt.slot.Released {
 		return nil, false
-	case sharers != nil && !needsOwnNode:
-		return sharers, true
-	case vt.slot.Released || needsOwnNode:
-		return nil, false
-	case !writesData && needsAnyFiles:
-		return filled, false
+	}
+	sources := b.sourcesOf(m.Source)
+	filled := filter(sources, func(s *model.BindSource) bool { return s.State == model.BindFilled && s.LeftFor == "" })
+	switch last := lastChosen(sources); {
 	case !writesData:
-		return nil, false
+		return filled, false
 	case spec.SpreadsVolumes():
 		return b.anchorsOfReplica(m, filled), false
+	case last != nil:
+		return []*model.BindSource{last}, false
+	case filled != nil:
+		return filled, false
 	}
-	if last, found := lastChosen(sources); found {
-		return []model.BindSource{last}, false
+	if i := slices.IndexFunc(sources, hasState(model.BindFilled)); i >= 0 {
+		b.Undecided = m.Source + " has only an outdated copy, on " + vt.Finder.Name(sources[i].Node)
+		b.Choice = sources[i].Node
 	}
-	left := filter(sources, func(s model.BindSource) bool { return s.State == model.BindFilled })
-	if filled == nil && left != nil {
-		b.Undecided = m.Source + " has only an outdated copy, on " + vt.Finder.Name(left[0].Node)
-		b.Choice = left[0].Node
-	}
-	if filled == nil { // an empty folder must not take the place of a share
-		return filter(sources, func(s model.BindSource) bool { return s.State == model.BindUnmounted }), false
-	}
-	return filled, false
+	return filter(sources, hasState(model.BindUnmounted)), false // an empty folder must not take the place of a share
 }
 
 // anchorsOfReplica is firstAnchors for one of several replicas. Those of a new service spread over the nodes that have
 // files. One that is added later joins the others, unless they have different files already.
-func (b *Binds) anchorsOfReplica(m model.Mount, filled []model.BindSource) []model.BindSource {
+func (b *Binds) anchorsOfReplica(m model.Mount, filled []*model.BindSource) []*model.BindSource {
 	vt := b.task
-	others := b.slotSources(vt.service, m.Source)
-	isAdded := others != nil && vt.service.SpecVersion > 1
-	differs := func(s model.BindSource) bool { return !vt.hasFilesOf(others[0], s.Node) }
-	if isAdded && !slices.ContainsFunc(others, differs) {
-		return others
+	if isAdded := vt.service.SpecVersion > 1; isAdded {
+		others := b.slotSources([]sharedFolder{{vt.service, m.Source}})
+		differs := func(s *model.BindSource) bool { return !vt.hasFilesOf(others[0], s.Node) }
+		if others != nil && !slices.ContainsFunc(others, differs) {
+			return others
+		}
 	}
-	wasOfRemovedService := func(s model.BindSource) bool {
+	wasOfRemovedService := func(s *model.BindSource) bool {
 		return !s.Chosen.IsZero() && s.Chosen.Before(vt.service.Meta.CreatedAt)
 	}
 	// Each start renews the choice of its node, so the nodes of the other replicas count, too.
 	if slices.ContainsFunc(filled, wasOfRemovedService) {
-		return filter(filled, func(s model.BindSource) bool { return !s.Chosen.IsZero() })
+		return filter(filled, func(s *model.BindSource) bool { return !s.Chosen.IsZero() })
 	}
 	return filled
 }
@@ -244,25 +267,40 @@ func (b *Binds) dropUnreachableWriters() {
 
 // folderToCreate returns the folder that a node may create if it lacks a mount's source, or nil. That is harmless for
 // scratch space, in place of an empty folder, and after a release.
-func (b *Binds) folderToCreate(n bindNeed, sources []model.BindSource) *model.Folder {
-	isFolder := func(s model.BindSource) bool { return s.Owner != model.FolderOwner{} }
-	isEmpty := func(s model.BindSource) bool { return s.State == model.BindEmpty && s.Path == n.Source }
-	own := b.task.bindSource(n.Source, b.task.slot.Node)
-	folders := filter(slices.Concat(n.anchors, []model.BindSource{own}, sources), func(s model.BindSource) bool {
-		return isFolder(s) && s.Path == n.Source
-	})
-	hasStarted := b.task.slot.Used || b.task.slot.LocalBinds != nil
-	switch {
-	case n.ReadOnly || n.CreateSource:
+func (b *Binds) folderToCreate(n bindNeed) *model.Folder {
+	if n.ReadOnly || n.CreateSource {
 		return nil
-	case folders != nil && n.Scratch() && hasStarted,
-		folders != nil && (n.isOwn || n.follows) && slices.ContainsFunc(n.anchors, isEmpty),
-		folders != nil && b.task.slot.Released:
-		return &model.Folder{Path: n.Source, Owner: folders[0].Owner}
-	case b.task.slot.Released && !binds.NamesFile(n.Mount) && !n.mustExist: // the only node that had it was removed
+	}
+	slot := b.task.slot
+	hasStarted := slot.Used || slot.LocalBinds != nil
+	isEmpty := func(s *model.BindSource) bool { return s.State == model.BindEmpty && s.Path == n.Source }
+	replacesEmptyFolder := (n.isOwn || n.follows) && slices.ContainsFunc(n.anchors, isEmpty)
+	if isHarmless := (n.Scratch() && hasStarted) || replacesEmptyFolder || slot.Released; !isHarmless {
+		return nil
+	}
+	own := []*model.BindSource{b.task.bindSource(n.Source, slot.Node)}
+	for _, s := range slices.Concat(n.anchors, own, b.sourcesOf(n.Source)) {
+		if isFolder := (s.Owner != model.FolderOwner{}); isFolder && s.Path == n.Source {
+			return &model.Folder{Path: n.Source, Owner: s.Owner}
+		}
+	}
+	if slot.Released && !binds.NamesFile(n.Mount) && !n.mustExist { // the only node that had it was removed
 		return &model.Folder{Path: n.Source}
 	}
 	return nil
+}
+
+// stateToAvoid returns bindNeed.avoided.
+func (b *Binds) stateToAvoid(n bindNeed) model.BindState {
+	// Replicas spread, and an empty folder is as good for them as one with files.
+	isSingle := !b.task.service.Spec.SpreadsVolumes()
+	switch {
+	case slices.ContainsFunc(n.anchors, hasState(model.BindEmpty)): // those files would be another service's
+		return model.BindFilled
+	case n.anchors == nil && isSingle && !n.Scratch() && b.task.followsData():
+		return model.BindEmpty
+	}
+	return model.BindUnknown
 }
 
 // Holder returns a node that has the only usable copy of files to which the task writes, or "".
@@ -289,28 +327,29 @@ func (b *Binds) checkNeed(n bindNeed, node model.NodeID) error {
 	there := b.task.bindSource(n.Source, node)
 	isHeldElsewhere := n.holder != "" && n.holder != node
 	// On its own node, the task itself names a source that has vanished.
-	isOwnNode := n.isOwn && n.anchors[0].Node == node
+	mayLackSource := !n.mustExist || n.newFolder != nil || n.isOwnNode(node)
 	switch {
 	case there.State == model.BindUnmounted:
 		return binds.UnmountedError(n.Source)
 	case isHeldElsewhere || !b.reachesAnchor(n, node):
 		return model.CauseBindLacking.Of(n.Source).Errorf("it lacks the files that %s has in %s",
 			b.task.Finder.Name(n.anchors[0].Node), n.anchors[0].Path)
-	case there.State == model.BindMissing && n.mustExist && n.newFolder == nil && !isOwnNode:
+	case there.State == model.BindMissing && !mayLackSource:
 		return model.CauseBindLacking.Of(n.Source).Errorf("it lacks %s", n.Source)
 	}
 	return nil
 }
 
 func (b *Binds) reachesAnchor(n bindNeed, node model.NodeID) bool {
-	return n.anchors == nil || slices.ContainsFunc(n.anchors, func(a model.BindSource) bool { return b.task.hasFilesOf(a, node) })
+	hasItsFiles := func(a *model.BindSource) bool { return b.task.hasFilesOf(a, node) }
+	return n.anchors == nil || slices.ContainsFunc(n.anchors, isOn(node)) || slices.ContainsFunc(n.anchors, hasItsFiles)
 }
 
 // NewFolders returns the sources that a node must create for the task.
 func (b *Binds) NewFolders(node model.NodeID) (folders []model.Folder) {
 	for _, n := range b.needs {
-		isOwnNode := n.isOwn && n.anchors[0].Node == node // a new folder would hide a loss
-		if n.newFolder != nil && !isOwnNode && b.task.bindSource(n.Source, node).State == model.BindMissing {
+		hidesLoss := n.isOwnNode(node)
+		if n.newFolder != nil && !hidesLoss && b.task.bindSource(n.Source, node).State == model.BindMissing {
 			folders = append(folders, *n.newFolder)
 		}
 	}
@@ -328,14 +367,10 @@ func (b *Binds) Rank(node model.NodeID) (rank int) {
 		if there.LeftFor != "" {
 			rank += outdated
 		}
-		// Replicas spread, and an empty folder is as good for them as one with files.
-		isSingle := !b.task.service.Spec.SpreadsVolumes()
-		wantsFiles := n.anchors == nil && !n.Scratch() && b.task.followsData()
-		wantsNoFiles := slices.ContainsFunc(n.anchors, func(a model.BindSource) bool { return a.State == model.BindEmpty })
 		switch {
 		case !exists(there) && n.mustExist:
 			rank += missing
-		case isSingle && there.State == model.BindEmpty && wantsFiles, there.State == model.BindFilled && wantsNoFiles:
+		case there.State == n.avoided && n.avoided != model.BindUnknown:
 			rank += otherFiles
 		}
 	}

@@ -1,6 +1,7 @@
 package volumeplacement
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -19,18 +20,28 @@ type sharedFolder struct {
 	path    string
 }
 
-// writersOf returns the other services that write to the files of a mount. In one stack, any overlap counts. Another
-// stack counts only if the mount is within its data, because a tool may mount a parent of many such folders.
+// inOneStack is false for services without a stack, which have nothing to do with each other.
+func inOneStack(a, b *model.Service) bool {
+	return a.Spec.Labels[labelStack] != "" && a.Spec.Labels[labelStack] == b.Spec.Labels[labelStack]
+}
+
+// seesWrites reports whether a mount is meant to show the files that another service writes to its own. In one stack,
+// any overlap counts. Otherwise the mount must be within that data, because a tool may mount a parent of many folders.
+func seesWrites(m, written model.Mount, isOneStack bool) bool {
+	if isOneStack {
+		return !written.ReadOnly && binds.Overlap(m.Source, written.Source)
+	}
+	return !written.ReadOnly && binds.Within(m.Source, written.Source) && !written.Scratch()
+}
+
+// writersOf returns the other services that write to the files of a mount.
 func (vt volumeTask) writersOf(m model.Mount) (found []sharedFolder) {
 	for _, o := range vt.state.Shared().ServicesByBind(m.Source) {
 		if o.ID == vt.Service || o.Spec.Mode != model.Replicated || !binds.FollowsData(o.Spec) {
 			continue
 		}
-		sameStack := o.Spec.Labels[labelStack] == vt.service.Spec.Labels[labelStack]
 		for _, theirs := range binds.Watched(o.Spec.Task) {
-			inTheirData := binds.Within(m.Source, theirs.Source) && !theirs.Scratch()
-			overlaps := sameStack && binds.Overlap(m.Source, theirs.Source)
-			if !theirs.ReadOnly && (inTheirData || overlaps) {
+			if seesWrites(m, theirs, inOneStack(o, vt.service)) {
 				found = append(found, sharedFolder{o, theirs.Source})
 			}
 		}
@@ -38,114 +49,175 @@ func (vt volumeTask) writersOf(m model.Mount) (found []sharedFolder) {
 	return found
 }
 
-// sharersOf returns the sources to which the sharers of a mount write, on the eligible nodes.
-func (b *Binds) sharersOf(m model.Mount) (sources []model.BindSource) {
-	for _, w := range b.task.writersOf(m) {
-		sources = append(sources, b.slotSources(w.service, w.path)...)
+// sharersOf returns the sources to which the sharers of a mount write, on the eligible nodes. Those of the task's own
+// stack hide the others, because two stacks may use one path on different nodes.
+func (b *Binds) sharersOf(m model.Mount) []*model.BindSource {
+	vt := b.task
+	writers := vt.writersOf(m)
+	if writers == nil || !b.sharesFiles(m) {
+		return nil
 	}
-	return sources
+	sharers := b.slotSources(filter(writers, func(w sharedFolder) bool { return inOneStack(w.service, vt.service) }))
+	if sharers == nil {
+		sharers = b.slotSources(writers)
+	}
+	if !slices.ContainsFunc(b.sourcesOf(m.Source), hasState(model.BindFilled)) {
+		return sharers
+	}
+	// The writer of a parent folder, such as a file manager, must not draw the task away from the files that it needs.
+	return filter(sharers, func(s *model.BindSource) bool {
+		there := vt.bindSource(m.Source, s.Node).State
+		return binds.Within(s.Path, m.Source) || (there != model.BindMissing && there != model.BindEmpty)
+	})
 }
 
 // placedSlots returns the slots of a service that have a node and keep it, except for the task's own. The first slot
 // counts even without replicas, because its data is still there.
-func (vt volumeTask) placedSlots(s *model.Service) (slots []model.Slot) {
-	for sl := range vt.state.Slots(s.ID) {
-		if sl.ID != vt.slot.ID && sl.Node != "" && !sl.Released && sl.Number <= max(1, s.Spec.Replicas) {
+func (vt volumeTask) placedSlots(s *model.Service) (slots []*model.Slot) {
+	for number := range max(1, s.Spec.Replicas) {
+		sl := vt.state.Shared().Slot(model.SlotID(s.ID, number+1))
+		if sl != nil && sl.ID != vt.slot.ID && sl.Node != "" && !sl.Released {
 			slots = append(slots, sl)
 		}
 	}
 	return slots
 }
 
-// slotSources returns the records of a path on those eligible nodes that have a slot of a service.
-func (b *Binds) slotSources(s *model.Service, path string) (sources []model.BindSource) {
-	hasSlot := map[model.NodeID]bool{}
-	for _, sl := range b.task.placedSlots(s) {
-		hasSlot[sl.Node] = true
+// slotSources returns the records of some folders on those eligible nodes that have a slot of their services.
+func (b *Binds) slotSources(folders []sharedFolder) (sources []*model.BindSource) {
+	nodesByPath := map[string]map[model.NodeID]bool{}
+	for _, f := range folders {
+		if nodesByPath[f.path] == nil {
+			nodesByPath[f.path] = map[model.NodeID]bool{}
+		}
+		for _, sl := range b.task.placedSlots(f.service) {
+			nodesByPath[f.path][sl.Node] = true
+		}
 	}
-	for _, n := range b.eligible {
-		if hasSlot[n.ID] {
-			sources = append(sources, b.task.bindSource(path, n.ID))
+	for _, path := range slices.Sorted(maps.Keys(nodesByPath)) {
+		for _, n := range b.eligible {
+			if nodesByPath[path][n.ID] {
+				sources = append(sources, b.task.bindSource(path, n.ID))
+			}
 		}
 	}
 	return sources
 }
 
 // nodesToShare returns the nodes that a task prefers, because other services use the files of a mount there. So they
-// are together when files appear. Several replicas rather spread, if there are files already.
-func (b *Binds) nodesToShare(m model.Mount, sharers []model.BindSource) (nodes []model.NodeID) {
-	vt := b.task
-	isSingle := !vt.service.Spec.SpreadsVolumes()
-	for _, s := range sharers {
-		if isSingle || (s.State == model.BindEmpty && !m.Scratch()) {
+// are together when files appear. Several replicas rather spread, if there are files already. So do all services on
+// shared storage.
+func (b *Binds) nodesToShare(n bindNeed) (nodes []model.NodeID) {
+	m, isSingle := n.Mount, !b.task.service.Spec.SpreadsVolumes()
+	used := n.anchors
+	if !n.follows {
+		used = b.sharersOf(m)
+	}
+	if used == nil && isSingle && !m.ReadOnly && b.sharesFiles(m) {
+		used = b.readerSources(m)
+	}
+	for _, s := range used {
+		awaitsFiles := s.State == model.BindEmpty && !m.Scratch()
+		if (isSingle || awaitsFiles) && !b.isOnSharedStorage(s) {
 			nodes = append(nodes, s.Node)
-		}
-	}
-	if nodes != nil || m.ReadOnly || !isSingle || !vt.followsData() {
-		return nodes
-	}
-	for _, o := range vt.state.Shared().ServicesByBind(m.Source) { // a reader may have started first
-		if o.ID == vt.Service || o.Spec.Mode.PerNode() || o.Spec.Labels[labelStack] != vt.service.Spec.Labels[labelStack] {
-			continue
-		}
-		for t := range vt.state.Shared().TasksByService(o.ID) {
-			if t.Wanted() && t.Node != "" && !slices.Contains(nodes, t.Node) {
-				nodes = append(nodes, t.Node)
-			}
 		}
 	}
 	return nodes
 }
 
-// sharersOnNode returns the sharers of a mount on the slot's node.
-func (vt volumeTask) sharersOnNode(m model.Mount) (sharers []volumeTask) {
-	for _, w := range vt.writersOf(m) {
-		for _, sl := range vt.placedSlots(w.service) {
-			if sl.Node == vt.slot.Node {
-				sharers = append(sharers, vt.nextTaskOf(&sl))
-			}
+// readerSources returns the records of a mount's source on the nodes where other services' tasks would see its files.
+// Those may have started before the writer.
+func (b *Binds) readerSources(written model.Mount) []*model.BindSource {
+	vt, hasReader := b.task, map[model.NodeID]bool{}
+	for _, o := range vt.state.Shared().ServicesByBind(written.Source) {
+		sees := func(m model.Mount) bool { return seesWrites(m, written, inOneStack(o, vt.service)) }
+		if o.ID == vt.Service || o.Spec.Mode.PerNode() || !slices.ContainsFunc(binds.Watched(o.Spec.Task), sees) {
+			continue
+		}
+		for t := range vt.state.Shared().TasksByService(o.ID) {
+			hasReader[t.Node] = hasReader[t.Node] || t.Wanted()
 		}
 	}
-	return sharers
+	return filter(b.sourcesOf(written.Source), func(s *model.BindSource) bool { return hasReader[s.Node] })
 }
 
-// isHeldBySharer reports whether a sharer will stay on the slot's node. If the task left, each would write to its own
+// slotsBeside returns the other slots of a service on the node of the task's slot.
+func (vt volumeTask) slotsBeside(s *model.Service) []*model.Slot {
+	return filter(vt.placedSlots(s), func(sl *model.Slot) bool { return sl.Node == vt.slot.Node })
+}
+
+// holdWithSharers holds the task if a sharer will stay on the slot's node. If the task left, each would write to its own
 // folder. On shared storage, they need not be together.
-func (b *Binds) isHeldBySharer(n bindNeed) bool {
-	own := n.anchors[0]
-	isShared := own.Remote || slices.ContainsFunc(b.sourcesOf(own.Path), func(s model.BindSource) bool {
-		return s.Node != own.Node && s.Storage != "" && s.Storage == own.Storage
-	})
-	return !isShared && slices.ContainsFunc(b.task.sharersOnNode(n.Mount), func(o volumeTask) bool {
-		theirs := o.bindsByItself()
-		return o.volumeHolds() != nil || theirs.Holder() != "" || o.Spec.NodeLoss.Action == model.NodeLossWait
-	})
+func (b *Binds) holdWithSharers() {
+	vt := b.task
+	// A sharer with the same mounts and constraints is held by nothing that does not hold the task itself.
+	mayStay := func(w sharedFolder) bool {
+		theirs := &w.service.Spec.Task
+		hasOtherMounts := len(theirs.Mounts) > 1 || !slices.ContainsFunc(vt.Spec.Mounts, hasSource(w.path))
+		hasOtherNodes := !slices.Equal(theirs.Placement.Constraints, vt.Spec.Placement.Constraints)
+		return hasOtherMounts || hasOtherNodes || theirs.NodeLoss.Action == model.NodeLossWait
+	}
+	stays := func(w sharedFolder) bool {
+		return mayStay(w) && slices.ContainsFunc(vt.slotsBeside(w.service), vt.isHeldByItself)
+	}
+	for i, n := range b.needs {
+		mayLeave := n.isOwn && n.holder == ""
+		if mayLeave && !b.isOnSharedStorage(n.anchors[0]) && slices.ContainsFunc(vt.writersOf(n.Mount), stays) {
+			b.needs[i].holder = vt.slot.Node
+		}
+	}
+}
+
+func hasSource(path string) func(model.Mount) bool {
+	return func(m model.Mount) bool { return m.Source == path }
+}
+
+// isHeldByItself reports whether a slot has a hold that it does not owe to a sharer.
+func (f Finder) isHeldByItself(sl *model.Slot) bool {
+	vt := f.nextTaskOf(sl)
+	if vt.Spec.NodeLoss.Action == model.NodeLossWait || vt.volumeHolds() != nil {
+		return true
+	}
+	b := vt.anchorsOf(dataMounts(vt.Spec))
+	return slices.ContainsFunc(b.needs, func(n bindNeed) bool { return n.isOwn && n.holder != "" })
 }
 
 // folderSharers returns the other slots on the slot's node that write to the task's data, directly or through each
 // other. They must change nodes together.
 func (vt volumeTask) folderSharers() []volumeTask {
-	group := []volumeTask{vt}
-	for i := 0; i < len(group) && vt.slot.Node != ""; i++ {
-		member := group[i]
-		for _, m := range filter(binds.Watched(member.Spec), binds.MayHoldData) {
-			if !member.followsData() || member.bindSource(m.Source, vt.slot.Node).Remote {
-				continue
-			}
-			others := member.sharersOnNode(m)
-			for _, sl := range member.placedSlots(member.service) { // its other replicas
-				if sl.Node == vt.slot.Node {
-					others = append(others, vt.nextTaskOf(&sl))
-				}
-			}
-			for _, o := range others {
-				if !slices.ContainsFunc(group, func(m volumeTask) bool { return m.slot.ID == o.slot.ID }) {
-					group = append(group, o)
-				}
+	type search struct{ path, stack string }
+	group, isMember, isDone := []volumeTask{vt}, map[string]bool{vt.slot.ID: true}, map[search]bool{}
+	add := func(s *model.Service) {
+		for _, sl := range vt.slotsBeside(s) {
+			if !isMember[sl.ID] {
+				isMember[sl.ID] = true
+				group = append(group, vt.nextTaskOf(sl))
 			}
 		}
 	}
+	for i := 0; i < len(group) && vt.slot.Node != ""; i++ {
+		member := group[i]
+		for _, m := range dataMounts(member.Spec) {
+			key := search{m.Source, member.service.Spec.Labels[labelStack]}
+			if isDone[key] || !member.followsData() || vt.bindSource(m.Source, vt.slot.Node).Remote {
+				continue
+			}
+			isDone[key] = true
+			for _, w := range member.writersOf(m) {
+				add(w.service)
+			}
+			add(member.service) // its other replicas
+		}
+	}
 	return group[1:]
+}
+
+// folderSharersLeaving returns the folderSharers that a release to a node takes along. node may be empty.
+func (vt volumeTask) folderSharersLeaving(node model.NodeID) []volumeTask {
+	if node == vt.slot.Node {
+		return nil
+	}
+	return vt.folderSharers()
 }
 
 // FolderSharers returns the next tasks of the slots that a release must take along, because they write to the same
@@ -163,14 +235,24 @@ const settleTime = 30 * time.Second
 // LeftByWriter reports whether a running task reads a folder whose writer has started on another node, with other files.
 // It must follow from the returned time on.
 func (f Finder) LeftByWriter(t *model.Task) (from time.Time, left bool) {
-	b := f.Binds(t)
+	vt := f.volumeTaskOf(t)
+	hasWriters := func(m model.Mount) bool { return m.ReadOnly && vt.writersOf(m) != nil }
+	if !slices.ContainsFunc(binds.Watched(t.Spec), hasWriters) {
+		return time.Time{}, false
+	}
+	b := vt.binds()
 	for _, n := range b.needs {
-		if !n.follows || !n.ReadOnly || b.reachesAnchor(n, t.Node) {
+		lacksFiles := n.follows && n.ReadOnly && !b.reachesAnchor(n, t.Node)
+		if !lacksFiles || slices.ContainsFunc(b.sharersOf(n.Mount), isOn(t.Node)) { // or it is beside another writer
 			continue
 		}
+		own := f.bindSource(n.Source, t.Node)
 		for _, a := range n.anchors {
 			hasStarted := !a.Chosen.IsZero() && a.State == model.BindFilled
-			if !hasStarted || !takesTasks(f.state.Shared().Node(a.Node)) || b.Check(a.Node) != nil {
+			// An upgrade replaces no task. So one that has run apart since before its node's first report stays, until the
+			// writer starts again.
+			wasApart := own.Meta.Created == 0 || (t.Balanced < own.Meta.Created && a.Chosen.Before(own.Meta.CreatedAt))
+			if !hasStarted || wasApart || !takesTasks(f.state.Shared().Node(a.Node)) || b.Check(a.Node) != nil {
 				continue
 			}
 			if f.bindSource(a.Path, t.Node).LeftFor != "" {

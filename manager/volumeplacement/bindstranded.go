@@ -17,7 +17,7 @@ func (f Finder) Stranded(s *model.Service) (found, fix string) {
 	slots := slices.Collect(f.state.Slots(s.ID))
 	for _, m := range filter(binds.Watched(s.Spec.Task), binds.MayHoldData) {
 		for _, left := range f.state.Shared().BindsAt(m.Source) {
-			seesFiles := func(sl model.Slot) bool { return f.hasFilesOf(*left, sl.Node) }
+			seesFiles := func(sl model.Slot) bool { return f.hasFilesOf(left, sl.Node) }
 			if left.Stranded && slots != nil && !slices.ContainsFunc(slots, seesFiles) {
 				node := f.Name(left.Node)
 				found = fmt.Sprintf("%s on %s has files that %s lacks, because it has moved to another node before they "+

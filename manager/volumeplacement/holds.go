@@ -77,7 +77,7 @@ func (f Finder) isDispensable(m model.Mount, files copies) bool {
 func (vt volumeTask) bindHolds() (holds []model.Hold) {
 	waits := vt.Spec.NodeLoss.Action == model.NodeLossWait && vt.hasDecidedOnLoss()
 	if !waits {
-		for _, n := range vt.binds().needs {
+		for _, n := range vt.dataBinds().needs {
 			if n.holder != "" {
 				holds = append(holds, model.Hold{Mount: n.Mount, Node: n.holder})
 			}
@@ -100,7 +100,8 @@ func (f Finder) isReported(m model.Mount) bool {
 // hasUnreportedData reports whether the task may have data on the slot's node that neither sources nor binds locate.
 func (vt volumeTask) hasUnreportedData() bool {
 	isUnreported := func(m model.Mount) bool {
-		return m.Type == model.MountBind && !m.ReadOnly && (vt.hasDecidedOnLoss() || !vt.isReported(m) && !binds.OfSystem(m.Source))
+		hasNoReports := !vt.isReported(m) && !binds.OfSystem(m.Source)
+		return m.Type == model.MountBind && !m.ReadOnly && (hasNoReports || vt.hasDecidedOnLoss())
 	}
 	return vt.hasPerNodeData() || slices.ContainsFunc(vt.Spec.Mounts, isUnreported)
 }
@@ -139,68 +140,72 @@ func (vt volumeTask) Pinned() bool {
 // Pinned reports whether the slot of a task keeps its node even if that is not usable. The task need not exist yet.
 func (f Finder) Pinned(t *model.Task) bool { return t.Spec.HasData() && f.volumeTaskOf(t).Pinned() }
 
-// Tier decides Task.Tied and Task.Untied for the tasks of one service that have a node. The state must not change while
-// it is in use, except by such decisions.
-type Tier struct {
+// TieDecider decides Task.Tied and Task.Untied for the tasks of one service that have a node. The state must not change
+// while it is in use, except by such decisions.
+type TieDecider struct {
 	Finder
-	bindHolds map[tierKey][]model.Hold // they are costly, and the same for all tasks with one key
+	bindHolds map[bindHoldsKey][]model.Hold // they are costly, and the same for all tasks with one key
 }
 
-type tierKey struct {
-	node       model.NodeID
-	version    uint64
-	used, sure bool
+type bindHoldsKey struct {
+	node                  model.NodeID
+	version               uint64
+	isUsed, hasLocalBinds bool
 }
 
 // Tie returns these fields for a task. A mount that the service has lost holds the task no longer,
 // unless other data takes its place, because its successor starts without it in any case.
-func (r *Tier) Tie(t *model.Task) (tied, untied bool) {
+func (r *TieDecider) Tie(t *model.Task) (tied, untied bool) {
 	slot, _ := r.state.Slot(t.Service, t.Slot)
 	vt := volumeTask{Finder: r.Finder, Task: t, service: r.state.Shared().Service(t.Service), slot: slot}
 	if vt.hasDecidedOnLoss() {
 		return false, false
 	}
-	isKept := func(m model.Mount) bool {
-		return slices.ContainsFunc(vt.service.Spec.Task.Mounts, func(o model.Mount) bool {
-			takesItsPlace := o.Target == m.Target && mayHold(o)
-			return takesItsPlace || (o.Type == m.Type && o.Source == m.Source)
-		})
-	}
-	var expanded []model.Mount
-	if slices.ContainsFunc(t.Spec.Mounts, model.Mount.Anonymous) {
-		expanded = t.SpecOn(model.Node{ID: t.Node}).Mounts
-	}
-	for i, m := range t.Spec.Mounts {
-		if !isLocalVolume(m) || !isKept(m) {
+	tied = r.isHeldByBinds(vt)
+	// On a LAN, the successor would share its addresses with a task that may still run.
+	return tied, !tied && t.Spec.Pinned() && r.state.LANs(t.Networks) == nil && !vt.hasVolumeData()
+}
+
+// isStillMounted reports whether the service still has one of the task's mounts, or other data in its place.
+func (vt volumeTask) isStillMounted(m model.Mount) bool {
+	return slices.ContainsFunc(vt.service.Spec.Task.Mounts, func(o model.Mount) bool {
+		takesItsPlace := o.Target == m.Target && mayHold(o)
+		return takesItsPlace || (o.Type == m.Type && o.Source == m.Source)
+	})
+}
+
+// hasVolumeData reports whether a volume holds a task on the node to which it is assigned.
+func (vt volumeTask) hasVolumeData() bool {
+	for i, m := range vt.Spec.Mounts {
+		if !isLocalVolume(m) || !vt.isStillMounted(m) {
 			continue
 		}
 		if !m.Anonymous() {
-			return r.isHeldByBinds(vt, isKept), false
+			return true
 		}
-		c, _ := r.state.Volume(expanded[i].Source, t.Node)
-		// On a LAN, the successor would share its addresses with a task that may still run.
-		if !r.isDispensable(m, copies{&c}) || r.state.LANs(t.Networks) != nil {
-			return r.isHeldByBinds(vt, isKept), false
+		name := vt.SpecOn(model.Node{ID: vt.Node}).Mounts[i].Source
+		c, _ := vt.state.Volume(name, vt.Node)
+		if !vt.isDispensable(m, copies{&c}) {
+			return true
 		}
 	}
-	tied = r.isHeldByBinds(vt, isKept)
-	return tied, !tied && t.Spec.Pinned() && r.state.LANs(t.Networks) == nil
+	return false
 }
 
-func (r *Tier) isHeldByBinds(vt volumeTask, isKept func(model.Mount) bool) bool {
+func (r *TieDecider) isHeldByBinds(vt volumeTask) bool {
 	if vt.slot.Node != vt.Node || !slices.ContainsFunc(vt.Spec.Mounts, binds.MayHoldData) {
 		return false
 	}
 	vt.Task = new(*vt.Task) // its successor would get the present constraints
 	vt.Spec.Placement = vt.service.Spec.Task.Placement
-	key := tierKey{vt.Node, vt.SpecVersion, vt.slot.Used && !vt.slot.Released, vt.slot.LocalBinds != nil}
+	key := bindHoldsKey{vt.Node, vt.SpecVersion, vt.slot.Used && !vt.slot.Released, vt.slot.LocalBinds != nil}
 	holds, known := r.bindHolds[key]
 	if !known {
 		holds = vt.bindHolds()
 		if r.bindHolds == nil {
-			r.bindHolds = map[tierKey][]model.Hold{}
+			r.bindHolds = map[bindHoldsKey][]model.Hold{}
 		}
 		r.bindHolds[key] = holds
 	}
-	return slices.ContainsFunc(holds, func(h model.Hold) bool { return h.Node == vt.Node && isKept(h.Mount) })
+	return slices.ContainsFunc(holds, func(h model.Hold) bool { return h.Node == vt.Node && vt.isStillMounted(h.Mount) })
 }

@@ -52,7 +52,7 @@ func firstUnreportedNode(s *state.State, except model.NodeID) model.NodeID {
 func (f Finder) Of(t *model.Task) Home {
 	vt := f.volumeTaskOf(t)
 	sources := vt.sources()
-	b := vt.binds()
+	b := vt.dataBinds()
 	loc := vt.locateByData(vt.sourcesThatCount(sources, b.Holder()), b.Holder())
 	if b.Undecided != "" {
 		loc = Home{Undecided: b.Undecided, Choices: []model.NodeID{b.Choice}}
