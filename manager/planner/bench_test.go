@@ -2,6 +2,7 @@ package planner
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -115,6 +116,53 @@ func BenchmarkApplyPortRange(b *testing.B) {
 				l.s = c.before
 				l.apply(c.change)
 				l.apply(planned...)
+			}
+		})
+	}
+}
+
+// BenchmarkBinds measures the start of services with a bind mount on 100 nodes, and a full plan once they run. All nodes
+// have the same files.
+func BenchmarkBinds(b *testing.B) {
+	for _, shape := range []struct {
+		services int
+		replicas uint32
+		source   string // NAME stands for the service's name
+	}{
+		{1, 1000, ""}, {1, 1000, "/srv/all"}, {500, 1, ""}, {500, 1, "/srv/NAME"}, {500, 1, "/srv/all"},
+	} {
+		l := newLarge(b, 100, 0, 0)
+		for i := range shape.services {
+			l.add(fmt.Sprint("s", i), func(s *model.ServiceSpec) {
+				s.Replicas = shape.replicas
+				s.Networks = []model.NetworkAttachment{}
+				if shape.source != "" {
+					source := strings.ReplaceAll(shape.source, "NAME", s.Name)
+					s.Task.Mounts = []model.Mount{{Type: model.MountBind, Source: source, Target: "/data"}}
+				}
+			})
+		}
+		for n := range l.s.Nodes() {
+			report := state.ReportBinds{Node: n.ID, Epoch: n.Epoch}
+			for path := range l.s.BindPaths() {
+				report.Reports = append(report.Reports, withFiles(model.BindReport{Path: path}, "settings"))
+			}
+			l.apply(report)
+		}
+		created := l.s
+		name := fmt.Sprintf("%dx%d%s", shape.services, shape.replicas, strings.ReplaceAll(shape.source, "/srv/", "-"))
+		b.Run(name+"/start", func(b *testing.B) {
+			for b.Loop() {
+				l.s = created
+				l.follower = Follower{}
+				l.reported = state.Mark{}
+				l.settle()
+			}
+		})
+		b.Run(name+"/idle", func(b *testing.B) {
+			l.settle()
+			for b.Loop() {
+				Plan(l.s, l.now)
 			}
 		})
 	}
