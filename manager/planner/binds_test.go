@@ -111,8 +111,13 @@ func (c *cluster) bindReports(paths map[string]bool) (cmds []state.Command) {
 				report.Reports = append(report.Reports, c.disks.at(path, n.ID))
 			}
 		}
+		for b := range c.s.Shared().BindsByNode(n.ID) {
+			if _, isAsked := paths[b.Path]; !isAsked && !c.s.IsBindPath(b.Path) {
+				report.Unused = append(report.Unused, b.Path)
+			}
+		}
 		canReport := n.Status.State == model.NodeReady && min(c.s.Level(), n.Description.FeatureLevel) >= model.DataLevel
-		if report.Reports != nil && canReport && n.Original == nil {
+		if len(report.Reports)+len(report.Unused) > 0 && canReport && n.Original == nil {
 			cmds = append(cmds, report)
 		}
 	}

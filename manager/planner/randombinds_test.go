@@ -211,11 +211,14 @@ func (w *fileWorld) write(t model.Task) {
 	w.reportVolumes(t, "writing")
 }
 
+// editEverywhere adds a file on all nodes that are up.
 func (w *fileWorld) editEverywhere(folder string) {
 	w.t.Logf("edit %s on all nodes", folder)
 	f := &file{folder: folder, nodes: map[model.NodeID]bool{}}
 	for _, name := range w.nodes {
-		f.nodes[nodeID(name)] = true
+		if n, _ := w.c.s.Node(nodeID(name)); n.Status.State == model.NodeReady {
+			f.nodes[n.ID] = true
+		}
 	}
 	w.files = append(w.files, f)
 	w.updateDisks()
@@ -369,7 +372,7 @@ func (w *fileWorld) checkStart(t model.Task) {
 			case f.service == "" || !binds.Within(f.folder, m.Source):
 			case f.service == t.ServiceName && f.slot == t.Slot && !m.ReadOnly:
 				hasOwnFiles = true
-				if !f.nodes[t.Node] && w.isStillNeeded(f, v) {
+				if !f.nodes[t.Node] && w.isStillNeeded(f, m.Source, v) {
 					w.failf("%s starts without its files in %s", t.SlotName(), m.Source)
 				}
 			case lastNode != "" && !f.nodes[lastNode] && !m.ReadOnly: // this writer has never shared the file
@@ -387,15 +390,18 @@ func (w *fileWorld) checkStart(t model.Task) {
 }
 
 // isStillNeeded reports whether a slot must have a file that it has written, perhaps in a service that was removed since.
-func (w *fileWorld) isStillNeeded(f *file, v *model.Service) bool {
-	if f.revision > v.Meta.Created || !strings.HasPrefix(f.folder, "/") {
+func (w *fileWorld) isStillNeeded(f *file, source string, v *model.Service) bool {
+	if f.revision > v.Meta.Created || !strings.HasPrefix(source, "/") {
 		return true
 	}
 	// The nodes remember only which of them was chosen last, and not for which slot.
-	isElsewhere := func(o *file) bool { return binds.Overlap(o.folder, f.folder) && !maps.Equal(o.nodes, f.nodes) }
-	isEligible := func(id model.NodeID) bool { return v.Spec.Task.Placement.Matcher()(*w.c.s.Shared().Node(id)) }
+	isElsewhere := func(o *file) bool { return binds.Overlap(o.folder, source) && !maps.Equal(o.nodes, f.nodes) }
+	isReported := func(id model.NodeID) bool {
+		record, _ := w.c.s.BindSource(source, id)
+		return record.State == model.BindFilled && v.Spec.Task.Placement.Matcher()(*w.c.s.Shared().Node(id))
+	}
 	return v.Spec.Replicas == 1 && !slices.ContainsFunc(w.files, isElsewhere) &&
-		slices.ContainsFunc(slices.Collect(maps.Keys(f.nodes)), isEligible)
+		slices.ContainsFunc(slices.Collect(maps.Keys(f.nodes)), isReported)
 }
 
 // isSharedWith reports whether a file is that of a present slot, on a node that a task's constraints allow.

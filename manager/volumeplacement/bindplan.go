@@ -167,7 +167,7 @@ func (p *bindPlanner) followMovedFolders(t *plannedTask) {
 			continue
 		}
 		filled := p.nodesWith(t.nodes, n.Source, model.BindFilled)
-		hasOneNode := len(t.placedSlots(t.service)) == len(t.slotsBeside(t.service))
+		hasOneNode := len(t.placedSlots(t.service)) == len(t.slotsOn(home, t.service))
 		switch {
 		case len(filled) == 1 && hasOneNode && t.volumeHolds() == nil:
 			p.note(Warning, t, n.Source, "the service leaves %s, which had the data of %s, and uses the copy on %s",

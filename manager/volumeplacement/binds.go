@@ -161,7 +161,8 @@ func (vt volumeTask) usedSource(m model.Mount) (_ *model.BindSource, used bool) 
 	s := vt.bindSource(m.Source, vt.slot.Node)
 	hasFiles := s.State == model.BindFilled || s.State == model.BindUnmounted || (s.Remote && exists(s))
 	hasNode := vt.slot.Used && vt.slot.Node != "" && !vt.slot.Released
-	return s, hasNode && (hasFiles || slices.Contains(vt.slot.LocalBinds, m.Source))
+	wasChosen := s.State == model.BindEmpty && !s.Chosen.Before(vt.service.Meta.CreatedAt) // as by a release to that node
+	return s, hasNode && (hasFiles || wasChosen || slices.Contains(vt.slot.LocalBinds, m.Source))
 }
 
 // checkRestoredSlot sets Undecided if a slot from a backup of the cluster has gone to another node since.
@@ -190,7 +191,7 @@ func (b *Binds) checkRestoredSlot(m model.Mount, own *model.BindSource) {
 }
 
 // firstAnchors returns the anchors of a mount whose slot has none. In this order, they are:
-//   - the nodes on which other slots write to it;
+//   - the nodes on which other slots write to it, unless those have no files and the next one has;
 //   - the node that was chosen last, as by a service that has been removed;
 //   - the nodes that have files there.
 func (b *Binds) firstAnchors(m model.Mount, writesData bool) (anchors []*model.BindSource, follows bool) {
@@ -199,8 +200,15 @@ func (b *Binds) firstAnchors(m model.Mount, writesData bool) (anchors []*model.B
 	if m.Scratch() || needsOwnNode {
 		return nil, false
 	}
-	if sharers := b.sharersOf(m); sharers != nil {
-		return narrowByPreference(sharers, func(s *model.BindSource) bool { return s.State != model.BindEmpty }), true
+	sharers := b.sharersOf(m)
+	if vt.slot.Released { // it joins those that have gone ahead, but waits for none
+		sharers = filter(sharers, func(s *model.BindSource) bool { return takesTasks(vt.state.Shared().Node(s.Node)) })
+	}
+	if withFiles := filter(sharers, func(s *model.BindSource) bool { return s.State != model.BindEmpty }); withFiles != nil {
+		return withFiles, true
+	}
+	if sharers != nil && !(writesData && b.hasFilesOfLastWriter(m)) {
+		return sharers, true
 	}
 	// An empty folder is no substitute for files beside the stack's file, nor for those on which a job works.
 	isBesideStackFile := binds.Relative(*spec) && !spec.SpreadsVolumes()
@@ -225,6 +233,12 @@ func (b *Binds) firstAnchors(m model.Mount, writesData bool) (anchors []*model.B
 		b.Choice = sources[i].Node
 	}
 	return filter(sources, hasState(model.BindUnmounted)), false // an empty folder must not take the place of a share
+}
+
+// hasFilesOfLastWriter reports whether the node that was chosen last for a mount has files that no user has left.
+func (b *Binds) hasFilesOfLastWriter(m model.Mount) bool {
+	last := lastChosen(b.sourcesOf(m.Source))
+	return last != nil && last.State == model.BindFilled && last.LeftFor == "" && !b.task.slot.Released
 }
 
 // anchorsOfReplica is firstAnchors for one of several replicas. Those of a new service spread over the nodes that have

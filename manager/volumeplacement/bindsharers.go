@@ -116,6 +116,10 @@ func (b *Binds) nodesToShare(n bindNeed) (nodes []model.NodeID) {
 	if used == nil && isSingle && !m.ReadOnly && b.sharesFiles(m) {
 		used = b.readerSources(m)
 	}
+	// The task of a service that was just removed may still be stopping, and write to its empty folder.
+	if used == nil && !n.isOwn && len(n.anchors) == 1 && n.anchors[0].State == model.BindEmpty {
+		used = n.anchors
+	}
 	for _, s := range used {
 		awaitsFiles := s.State == model.BindEmpty && !m.Scratch()
 		if (isSingle || awaitsFiles) && !b.isOnSharedStorage(s) {
@@ -141,12 +145,12 @@ func (b *Binds) readerSources(written model.Mount) []*model.BindSource {
 	return filter(b.sourcesOf(written.Source), func(s *model.BindSource) bool { return hasReader[s.Node] })
 }
 
-// slotsBeside returns the other slots of a service on the node of the task's slot.
-func (vt volumeTask) slotsBeside(s *model.Service) []*model.Slot {
-	return filter(vt.placedSlots(s), func(sl *model.Slot) bool { return sl.Node == vt.slot.Node })
+// slotsOn returns those placedSlots of a service that are on a node.
+func (vt volumeTask) slotsOn(node model.NodeID, s *model.Service) []*model.Slot {
+	return filter(vt.placedSlots(s), func(sl *model.Slot) bool { return sl.Node == node })
 }
 
-// holdWithSharers holds the task if a sharer will stay on the slot's node. If the task left, each would write to its own
+// holdWithSharers holds a writer if a sharer will stay on the node of its anchor. Otherwise each would write to its own
 // folder. On shared storage, they need not be together.
 func (b *Binds) holdWithSharers() {
 	vt := b.task
@@ -157,13 +161,17 @@ func (b *Binds) holdWithSharers() {
 		hasOtherNodes := !slices.Equal(theirs.Placement.Constraints, vt.Spec.Placement.Constraints)
 		return hasOtherMounts || hasOtherNodes || theirs.NodeLoss.Action == model.NodeLossWait
 	}
-	stays := func(w sharedFolder) bool {
-		return mayStay(w) && slices.ContainsFunc(vt.slotsBeside(w.service), vt.isHeldByItself)
-	}
 	for i, n := range b.needs {
-		mayLeave := n.isOwn && n.holder == ""
-		if mayLeave && !b.isOnSharedStorage(n.anchors[0]) && slices.ContainsFunc(vt.writersOf(n.Mount), stays) {
-			b.needs[i].holder = vt.slot.Node
+		joinsWriters := n.follows && len(n.anchors) == 1 && binds.MayHoldData(n.Mount) && !vt.isJob
+		if n.holder != "" || !(n.isOwn || joinsWriters) || b.isOnSharedStorage(n.anchors[0]) {
+			continue
+		}
+		node := n.anchors[0].Node
+		stays := func(w sharedFolder) bool {
+			return mayStay(w) && slices.ContainsFunc(vt.slotsOn(node, w.service), vt.isHeldByItself)
+		}
+		if slices.ContainsFunc(vt.writersOf(n.Mount), stays) {
+			b.needs[i].holder = node
 		}
 	}
 }
@@ -188,7 +196,7 @@ func (vt volumeTask) folderSharers() []volumeTask {
 	type search struct{ path, stack string }
 	group, isMember, isDone := []volumeTask{vt}, map[string]bool{vt.slot.ID: true}, map[search]bool{}
 	add := func(s *model.Service) {
-		for _, sl := range vt.slotsBeside(s) {
+		for _, sl := range vt.slotsOn(vt.slot.Node, s) {
 			if !isMember[sl.ID] {
 				isMember[sl.ID] = true
 				group = append(group, vt.nextTaskOf(sl))
