@@ -130,8 +130,8 @@ func (w *fileWorld) step() {
 		}
 	case "update":
 		if exists {
-			w.do("service update %s %s", service, w.pick("setting", "env=1", "env=2", "replicas=0", "replicas=1", "replicas=3",
-				"constraint=node.hostname!="+node, "constraint=node.hostname!=none"))
+			w.do("service update %s %s", service, w.pick("setting", "env=1", "env=2", "replicas=0", "replicas=1",
+				"replicas=3", "constraint=node.hostname!="+node, "constraint=node.hostname!=none"))
 		}
 	case "recreate":
 		if exists {
@@ -409,7 +409,8 @@ func (w *fileWorld) isSharedWith(f *file, t model.Task) bool {
 	writer, exists := w.c.s.ServiceByName(f.service)
 	isPresent := exists && f.revision > writer.Meta.Created && f.slot <= max(1, writer.Spec.Replicas)
 	isEligible := func(id model.NodeID) bool { return t.Spec.Placement.Matcher()(*w.c.s.Shared().Node(id)) }
-	return isPresent && f.revision <= w.assignedAt[t.ID] && slices.ContainsFunc(slices.Collect(maps.Keys(f.nodes)), isEligible)
+	wasExpected := f.revision <= w.assignedAt[t.ID]
+	return isPresent && wasExpected && slices.ContainsFunc(slices.Collect(maps.Keys(f.nodes)), isEligible)
 }
 
 // isBesideWriter reports whether a task's node has files in a folder, and the slot of another service that writes to it.

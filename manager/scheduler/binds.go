@@ -66,7 +66,8 @@ const (
 func AwaitsLastWrites(t *model.Task) bool { return waitsFor(t, lastWrites) }
 
 func waitsFor(t *model.Task, subject string) bool {
-	return t.Status.State == model.TaskPending && t.Status.Cause.Code == model.CausePassing && t.Status.Cause.Subject == subject
+	cause := t.Status.Cause
+	return t.Status.State == model.TaskPending && cause.Code == model.CausePassing && cause.Subject == subject
 }
 
 // holdForLastWrites lets a task wait if it, or one of its sidecars, would go to a node without files that are yet to be

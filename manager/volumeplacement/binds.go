@@ -109,7 +109,8 @@ func (vt volumeTask) anchorsOf(mounts []model.Mount) Binds {
 // sourcesOf returns the records of a path on the eligible nodes.
 func (b *Binds) sourcesOf(path string) []*model.BindSource {
 	if b.sources[path] == nil {
-		b.sources[path] = ordered.Map(b.eligible, func(n *model.Node) *model.BindSource { return b.task.bindSource(path, n.ID) })
+		sourceOn := func(n *model.Node) *model.BindSource { return b.task.bindSource(path, n.ID) }
+		b.sources[path] = ordered.Map(b.eligible, sourceOn)
 	}
 	return b.sources[path]
 }
