@@ -126,5 +126,5 @@ func TestContainersFollowTheirRelativeBinds(t *testing.T) {
 
 	s.succeeds(s.Kill("n2"))
 	s.run(0, "mkdir data new; swarmnet"+deploy+"--dry-run shop", "nothing would change")
-	s.run(1, "rmdir data new; swarmnet stack rm -d shop; swarmnet"+deploy+"shop", "may be on n2", "!Creating")
+	s.run(1, "rmdir data new; swarmnet stack rm -d shop; swarmnet"+deploy+"shop", "was last seen on n2", "!Creating")
 }

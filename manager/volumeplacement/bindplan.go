@@ -219,6 +219,9 @@ func (p *bindPlanner) describeNodes(t *plannedTask) {
 	case allowed == nil && isChanged:
 		p.note(Refusal, t, b.needs[i].Source, "no node has all the paths of the service: put them on one node")
 	case allowed == nil: // its tasks say why they wait
+	case !t.hasMounted(b.needs[i].Source) && !b.needs[i].follows && !slices.ContainsFunc(allowed, p.isReady):
+		p.note(Refusal, t, b.needs[i].Source, "%s was last seen on %s, which cannot be asked: bring it back, or remove "+
+			"it from the cluster to start without its files", b.needs[i].Source, p.nodeNames(allowed))
 	case !slices.ContainsFunc(allowed, func(id model.NodeID) bool { return takesTasks(p.state.Shared().Node(id)) }):
 		p.note(Warning, t, b.needs[i].Source, "the service runs only on %s (not available now: bring it back), "+
 			"where %s is", p.nodeNames(allowed), b.needs[i].Source)
