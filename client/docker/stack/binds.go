@@ -100,12 +100,13 @@ func mayCreate(m compose.Bind) bool {
 	return m.CreateSource || (!m.MustExist && !binds.NamesFile(m.Mount))
 }
 
-// completeBinds marks a service with relative paths, and decides which sources its tasks create. They create no folder
+// completeBinds marks a service that needs its relative paths, and decides which sources its tasks create. They create no folder
 // with data, because that would hide its loss. A stored mount keeps its setting, so that its tasks are not replaced.
 func (p *Plan) completeBinds(s *compose.Service) {
 	was := p.stored(s)
 	for _, m := range s.Binds {
-		if m.Relative {
+		// The rules for data and scratch space place the other services.
+		if m.Relative && (m.ReadOnly || !binds.FollowsData(s.Spec) || s.Spec.Mode.IsJob()) {
 			s.Spec.Labels[ownlabels.RelativeBinds] = "true"
 		}
 		if old, isStored := bindOf(was, m.Source); isStored && mayCreate(m) && !s.Spec.Mode.PerNode() {

@@ -18,7 +18,8 @@ import (
 // BindNode is the label in which a deploy of feature level 11 records the node that it has chosen for a service's binds.
 const BindNode = "swarmnet.bind-node"
 
-// RelativeBinds is "true" if a service's file has bind mounts with relative paths, and so was written for one machine.
+// RelativeBinds is "true" if a service must follow bind mounts although it keeps no data in them. They have relative
+// paths, so its file was written for one machine.
 const RelativeBinds = "swarmnet.relative-binds"
 
 // SharedBinds is "true" if a service's writable binds are on shared storage, or hold no data.
