@@ -117,7 +117,7 @@ lint: apidiff ## format, vet, staticcheck, compatibility and fresh generated cod
 	for f in api{,-other}.md; do diff -q docs/reference/$$f .cache/$$f || { echo "docs/reference/$$f is stale: run make proto"; exit 1; }; done
 
 # The documented methods are the rows of the release's API reference. They keep all names, also those of their messages.
-# REMOVED has those that CHANGELOG.md gives an upgrade step for.
+# REMOVED has those that are gone or have lost a field, with an upgrade step in CHANGELOG.md.
 REMOVED := FindRoom|FindPaths
 # RETYPED has the fields of the package client whose types have moved to another package, also with an upgrade step.
 RETYPED :=
@@ -130,7 +130,7 @@ apidiff: ## the packages client and model, and the documented gRPC API, keep wha
 	  [ -d .cache/api/$$package ] || continue; \
 	  (cd .cache/api && ../tools/apidiff -w $$package.exported $(MODULE)/$$package); \
 	  .cache/tools/apidiff -incompatible .cache/api/$$package.exported $(MODULE)/$$package; \
-	done | sed -E '/^- ($(RETYPED)): changed from/d' >.cache/apidiff
+	done | sed -E '/^- ($(RETYPED)): changed from/d; /ControlClient\.($(REMOVED)), .*: removed/d' >.cache/apidiff
 	@[ ! -s .cache/apidiff ] || { cat .cache/apidiff; exit 1; }
 	.cache/tools/buf build proto/testdata/baseline.binpb $$(cat .cache/api/docs/reference/api*.md | $(DOCUMENTED)) -o .cache/api/documented.binpb
 	$(BUF) breaking --against ../.cache/api/documented.binpb --config '{"version": "v2", "breaking": {"use": ["PACKAGE"]}}'
