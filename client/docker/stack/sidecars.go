@@ -5,15 +5,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/client/ops"
-	"github.com/swarmnet/swarmnet/model"
 )
-
-// shareNetwork reports whether the tasks of two services are in the same network namespaces.
-func shareNetwork(a, b model.ServiceSpec) bool {
-	oneOwnsOther := a.Task.SidecarOf() == b.Name || b.Task.SidecarOf() == a.Name
-	sameOwner := a.Task.SidecarOf() != "" && a.Task.SidecarOf() == b.Task.SidecarOf()
-	return oneOwnsOther || sameOwner
-}
 
 // planSidecars stores each sidecar right after its owner. It does not wait for more, because the nodes do that, and
 // because the owner's ports may need the sidecar.
