@@ -155,6 +155,11 @@ func (m *volumeModel) moved(name string, from, to *node) {
 // nowhere is the place of data whose host is lost.
 var nowhere = &node{name: "a lost host"}
 
+// outOfReach reports whether the data is on a lost host, or on a disk that is not mounted.
+func (d *dataset) outOfReach(volume string) bool {
+	return d.on == nowhere || d.on.volumes.dirs[volume].content == 0
+}
+
 // lost records that a machine is gone. The data of its services must not be replaced in silence.
 func (m *volumeModel) lost(n *node) {
 	for name, e := range m.byName {
@@ -175,8 +180,8 @@ func (m *volumeModel) beforeActivation(name string) {
 // activated records that services must read an imported copy from now on. It allows them no other start.
 func (m *volumeModel) activated(n *node, name string, content write) {
 	e := m.of(name)
-	// With separate volumes, the model cannot tell which one is replaced, unless the only one is on a lost host.
-	restoresOnlyDataset := len(e.datasets) == 1 && e.datasets[0].on == nowhere
+	// With separate volumes, the model cannot tell which one is replaced, unless the only one is out of reach.
+	restoresOnlyDataset := len(e.datasets) == 1 && e.datasets[0].outOfReach(name)
 	isUnambiguous := restoresOnlyDataset || (!e.separate && !e.several)
 	if isUnambiguous && n.volumes.dirs[name].content == content {
 		e.datasets = []*dataset{{last: content, on: n, ofService: true}}
