@@ -165,7 +165,7 @@ func TestContainersHostsKeepTheirSlots(t *testing.T) {
 	t.Parallel()
 	c := witnesses(t)
 	c.sh("n1", createWitness+" --name db -v data:/data"+onN3)
-	c.must("n1", "service", "update", "--constraint-rm", "node.hostname==n3", "db")
+	c.must("n1", "service", "update", "--force", "--constraint-rm", "node.hostname==n3", "db")
 	starts := func(node, want string) {
 		t.Helper()
 		c.awaitOutput("n1", "grep -c start "+c.Dir()+"/"+node+"/data/volumes/data/journal", "^"+want+"$")
