@@ -47,6 +47,7 @@ for t in json.load(sys.stdin)["data"]["activeTargets"]:
 }
 
 // Two files are left out: Docker passes over keys of the one, and the other has an option that only it knows.
+// Docker makes paths absolute, so only swarmnet's deploy can label a service that has relative ones.
 func TestContainersOfPublicFilesByBothDeploys(t *testing.T) {
 	slowContainers(t)
 	needContainers(t, "docker")
@@ -58,7 +59,9 @@ func TestContainersOfPublicFilesByBothDeploys(t *testing.T) {
 		for file in $(grep -L '^#> refused' `+dir+`/*.yml | grep -v -e hardened -e robot); do
 			deploy="stack deploy --detach --resolve-image never -c $file p$((n += 1))"
 			docker $deploy; docker $deploy
-			swarmnet $deploy | grep 'is unchanged'
+			swarmnet $deploy --dry-run >plan
+			if grep -v -e '^update service' -e 'relative-binds' -e 'would change' plan; then exit 1; fi
+			swarmnet $deploy; swarmnet $deploy | grep 'is unchanged'
 		done`, "stack p13 is unchanged")
 }
 

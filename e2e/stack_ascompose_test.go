@@ -197,11 +197,11 @@ func (s stacks) changedFolders(t *testing.T) {
 		s.sh(node, "mkdir /run/logs")
 	}
 	const deploy = deployPlain + "--compose folders"
-	s.run(0, deploy, "each task waits while its node is down", "/run/one/uploads is created on n1", "!warning")
+	s.run(0, deploy, "/run/one/uploads is created on n1", "once it has data in /logs", "!warning")
 	s.run(0, "swarmnet service ps --format '{{.Node}}' folders_logger | sort | xargs", "n1 n2 n3")
 	s.run(0, deploy, "is unchanged", "!/run/")
 	s.run(0, "swarmnet stack rm folders; rm -r uploads; "+deploy, "warning", "/run/one/uploads is gone", "is deployed")
-	s.run(0, "cp -r . ../two; cd ../two; "+deploy, "warning", "/run/one/uploads to /run/two/uploads", "named volume")
+	s.run(1, "cp -r . ../two; touch uploads/photo; cd ../two; "+deploy, "/run/one/uploads", "/run/two/uploads", "!Updating")
 }
 
 func (s stacks) roomForAFolder(t *testing.T) {
@@ -212,7 +212,8 @@ services:
 `, 0.6*float64(runtime.NumCPU())))
 	s.run(0, "swarmnet service create --name port --constraint node.hostname==n1 --reserve-cpu "+
 		fmt.Sprint(0.6*float64(runtime.NumCPU()))+" -- sleep 1d")
-	s.run(0, deployPlain+"--compose --dry-run room", "/run/room/a is created on n2", "/run/room/b is created on n3")
+	s.run(0, deployPlain+"--compose --dry-run room 2>&1 | grep -o 'created on n.' | sort | xargs",
+		"created on n2 created on n3")
 	s.run(0, deployPlain+"--compose room")
 }
 

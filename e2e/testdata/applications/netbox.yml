@@ -1,6 +1,6 @@
 # A proxy without binds shares a volume with services that need a folder of the project.
 #$ mkdir settings; echo blue >settings/style
-#> share data
+#> runs only on n1
 #? get 8007/static/style | grep blue
 services:
   main: &main
