@@ -75,11 +75,11 @@ func boundBugs() []Bug {
 		Test: Test{"client/docker/compose", "TestForms"},
 		Why:  "A redeploy from a shell without the password removes it from the service.",
 	}, {
-		Name: "stack-bind-leaves-its-data", File: "client/docker/stack/binds.go",
-		Old:  "			return home\n",
-		New:  "",
-		Test: Test{"client/docker/stack", "TestBinds"},
-		Why:  "A deploy starts a service on an empty folder while the node with its data is down.",
+		Name: "stack-bind-leaves-its-data", File: "manager/volumeplacement/binds.go",
+		Old:  "		n.holder = n.anchors[0].Node\n",
+		New:  "		n.anchors = nil\n",
+		Test: Test{"manager/planner", "TestScripts"},
+		Why:  "A service starts on an empty folder while the node with its data is down.",
 	}, {
 		Name: "polling-keeps-every-state", File: "manager/controlapi/page.go",
 		Old:  "		s.kept.finish(p.v.Revision())\n",
