@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,6 +27,17 @@ type intention struct {
 
 // intended lists the differences from the latest release. A new release empties it.
 var intended []intention
+
+// intendedKinds matches differences that many services show, and that need no warning. A new release empties it, too.
+var intendedKinds = []*regexp.Regexp{
+	// The managers place tasks by their bind mounts, so a deploy does not write its choice into the spec.
+	regexp.MustCompile(`Placement\.Constraints\S*: was "\W*node\.id==\(id\)\W*", is ""$`),
+	regexp.MustCompile(`swarmnet\.bind-node\]?: was .*, is ""$`),
+	regexp.MustCompile(`NodeLoss\.Action: was "wait", is ""$`),
+	// A task goes to the node that has its relative paths, and must not create them on another one.
+	regexp.MustCompile(`swarmnet\.relative-binds\]: was "", is `),
+	regexp.MustCompile(`plan of .*Mounts\[/(settings|Proxyfile)\]\.CreateSource: was "true", is ""$`),
+}
 
 // These are the stages at which two versions are compared.
 const (
@@ -115,6 +127,13 @@ func TestE2ESameInputsMeanTheSameAsInTheRelease(t *testing.T) {
 				t.Errorf("%s, an intended difference does not occur: %s (%s)", stage, want.difference, want.reason)
 			}
 			found = slices.DeleteFunc(found, func(d difference) bool { return d == want.difference })
+		}
+		for _, kind := range intendedKinds {
+			isOfKind := func(d difference) bool { return kind.MatchString(d.String()) }
+			if stage == onNewCluster && !slices.ContainsFunc(found, isOfKind) {
+				t.Errorf("%s, no difference matches %s", stage, kind)
+			}
+			found = slices.DeleteFunc(found, isOfKind)
 		}
 		for _, d := range found {
 			t.Errorf("%s: %s", stage, d)
