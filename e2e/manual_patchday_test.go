@@ -111,5 +111,8 @@ func TestContainersUpdateBesideASickNode(t *testing.T) {
 	p.sh("n1", "mount -o remount,nr_inodes=$(($(df --output=iused "+images+" | tail -1) + 1)) "+images)
 	survives("disk", "few inodes for images", func() { p.sh("n1", "mount -o remount,nr_inodes=1m "+images) })
 	survives("starts", "/run/shared does not answer", p.hangMount("/run/shared"))
-	p.sh("n1", update, "on n1.")
+	for _, node := range []string{"n1", "n2"} { // n1 waits for its share to be mounted again, until it finds a new file
+		p.sh(node, "touch /run/shared/settings")
+	}
+	p.awaitOutput("n1", update, `on n1\.`)
 }
