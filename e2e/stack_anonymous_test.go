@@ -108,7 +108,7 @@ func TestContainersLeaveOnlyDataBehindInAnonymousVolumes(t *testing.T) {
 	s.run(0, "swarmnet volume move "+siteVolume("shop_web")+" n2")
 	s.soon(list, "dump.rdb index.html")
 	s.awaitPristine("shop_web", true)
-	s.run(0, "swarmnet doctor || true", "!volume")
+	s.run(0, "swarmnet doctor || true", " note", "!volume") // its last line counts the notes
 
 	t.Log("an outdated dump does not return")
 	s.run(0, releaseWebTo+"n1", "!warning")

@@ -102,7 +102,7 @@ func TestContainersLeaveAnUnreportedWriteBehind(t *testing.T) {
 	s.succeeds(s.Heal("n3"))
 	s.soon("swarmnet doctor || true", "/run/up on n3 has files that shop_db lacks")
 	s.sh("n3", "grep photo /run/up/f; rm /run/up/f")
-	s.soon("swarmnet doctor | grep -c 'has files that' || true", "0")
+	s.soon("swarmnet doctor >report || true; grep ' note' report && echo left: $(grep -c 'has files that' report).", "left: 0.")
 }
 
 func TestContainersFailOverWithBinds(t *testing.T) {
