@@ -30,7 +30,8 @@ func (f Finder) DescribeVolume(name string) string {
 // Dispensable reports whether a copy is an anonymous volume without data: a pristine one, or scratch space.
 func (f Finder) Dispensable(c *model.VolumeCopy) bool {
 	_, m, found := f.anonymousMount(c.Name)
-	return c.Pristine || found && m.Scratch()
+	isScratch := found && m.Scratch()
+	return c.Pristine || isScratch
 }
 
 // copiesWithData returns the copies of a volume whose files a user would miss.

@@ -187,7 +187,8 @@ func (p *Plan) begin() error {
 // steps returns the changes to the volume, in their order.
 func (p *Plan) steps(root *os.Root) (steps []func() error) {
 	for path, f := range p.next {
-		if f.isDir() && p.present[path].isDir() && (p.followsAccess(path) || p.fresh && path == top) {
+		staysDir, isFreshTop := f.isDir() && p.present[path].isDir(), p.fresh && path == top
+		if staysDir && (p.followsAccess(path) || isFreshTop) {
 			steps = append(steps, func() error { return setAccess(root, path, f) })
 		}
 	}
