@@ -7,11 +7,13 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/sandbox"
+	"github.com/swarmnet/swarmnet/ingress/firewall"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
@@ -46,7 +48,7 @@ func (w *Kernel) Watch(ctx context.Context, heard func(Change)) error {
 	defer wg.Wait()
 	host := func(e nl.Event) {
 		switch {
-		case e.ForeignTable:
+		case e.ForeignTable, e.Table && strings.HasPrefix(e.Name, firewall.GateTables):
 			heard(Change{Firewall: true})
 		case !e.Renumbered:
 			heard(Change{At: time.Now(), Node: !e.Table, Tables: e.Table, Links: e.Link, Lost: e.Lost})

@@ -39,7 +39,7 @@ type Change struct {
 	At        time.Time          // time of the last event about our objects
 	Node      bool               // anything in the fabric or on the host
 	Tables    bool               // only our tables there
-	Firewall  bool               // another program's table on the host
+	Firewall  bool               // another program's table on the host, or the gate's copy of it
 	Networks  map[model.VNI]bool // only the devices of these networks, and their objects
 	Routes    bool               // with Networks: routes may have changed, too
 	Links     bool               // an interface of the host, perhaps the underlay's

@@ -11,6 +11,9 @@ const (
 	Refused = 0x0100_0002
 )
 
+// GateTables begins the names of the gate's tables.
+const GateTables = "swarmnet_gate"
+
 // Unrepeated is a rule for incoming traffic that the gate cannot repeat exactly. If it accepts, the gate leaves it out.
 // If it may drop, the gate drops all packets that meet its other conditions.
 type Unrepeated struct {

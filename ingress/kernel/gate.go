@@ -17,7 +17,12 @@ import (
 //	            meta l4proto . th dport . ip daddr @held4_at meta priority set UNCHECKED
 //	prerouting: meta priority UNCHECKED accept
 //	            meta priority REFUSED accept
-//	input:      meta priority REFUSED accept  # the host's rules may run after ours, and must decide how it is refused
+//	input:      meta priority UNCHECKED ct status ! dnat drop
+//	            the same with REFUSED
+//
+// A marked packet meets the host's own rules first, which refuse it in their way. If they accept it, they and the gate
+// disagree, as they do for a moment after each change. The packet is then dropped before conntrack confirms it. So its
+// client tries again, and no untranslated entry keeps its later packets from the port.
 func withGate(t nft.Table, cfg Config) nft.Table {
 	first, pre := chainNamed(t, "first"), chainNamed(t, "prerouting")
 	addRule(first, nft.IIFName(cfg.HostLink), nft.Accept())
@@ -35,6 +40,10 @@ func withGate(t nft.Table, cfg Config) nft.Table {
 		nft.R(nft.INet, nft.PriorityIs(firewall.Refused), nft.Accept()))
 	const afterLoopbackGuard = 1
 	in := chainNamed(t, "input")
-	in.Rules = slices.Insert(in.Rules, afterLoopbackGuard, nft.R(nft.INet, nft.PriorityIs(firewall.Refused), nft.Accept()))
+	for _, mark := range []uint32{firewall.Unchecked, firewall.Refused} {
+		// Another program may have redirected the packet to a port of its own.
+		drop := nft.R(nft.INet, nft.PriorityIs(mark), nft.CTNotDNAT(), nft.Live(), nft.Drop())
+		in.Rules = slices.Insert(in.Rules, afterLoopbackGuard, drop)
+	}
 	return t
 }

@@ -1,6 +1,7 @@
 package kernel
 
 import (
+	"math"
 	"net/netip"
 	"slices"
 
@@ -24,6 +25,7 @@ const (
 	priorityDstNAT = -100
 	priorityFilter = 0
 	prioritySrcNAT = 100
+	priorityLast   = math.MaxInt32 - 1 // only conntrack's confirmation follows
 )
 
 // priorityAfterIPVS is just after IPVS balances packets that the namespace itself sends (ip_vs_ops4 in
@@ -79,7 +81,7 @@ func hostTable(cfg Config, ports []ingress.Port, aliasByPort map[ingress.PortKey
 	first := nft.Chain{Name: "first", Base: baseChain("nat", unix.NF_INET_PRE_ROUTING, priorityMangle)}
 	pre := nft.Chain{Name: "prerouting", Base: baseChain("nat", unix.NF_INET_PRE_ROUTING, priorityDstNAT)}
 	out := nft.Chain{Name: "output", Base: baseChain("nat", unix.NF_INET_LOCAL_OUT, priorityDstNAT)}
-	in := nft.Chain{Name: "input", Base: baseChain("filter", unix.NF_INET_LOCAL_IN, priorityFilter)}
+	in := nft.Chain{Name: "input", Base: baseChain("filter", unix.NF_INET_LOCAL_IN, priorityLast)}
 	answers, invalid := nft.Chain{Name: "answers"}, nft.Chain{Name: "invalid_state"}
 
 	// Packets from the fabric to a loopback address.
@@ -97,8 +99,8 @@ func hostTable(cfg Config, ports []ingress.Port, aliasByPort map[ingress.PortKey
 	addRule(&in, nft.CTInvalid(), nft.GotoChain(invalid.Name))
 	addRule(&invalid, toHeld, nft.Live(), nft.Drop())
 
-	// A new connection that reaches the chain input was not translated, so it is refused. withGate leaves that to the
-	// host's firewall for the clients which that does not admit.
+	// A new connection that reaches the chain input was not translated, so it is refused. The chain follows the host's
+	// firewall, which refuses in its own way the clients that it does not admit.
 	oneFamily := addOneFamilySets(&t, ports)
 	if cfg.Counts { // count the refusals, too
 		in.Rules = append(in.Rules, addHeldPortCounters(&t, oneFamily))

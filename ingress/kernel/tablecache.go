@@ -17,6 +17,8 @@ type tableCache[T any] struct {
 	memo     nft.Memo
 	input    T
 	hasInput bool
+	// wasRepaired is set when a full comparison has changed the tables. The caller clears it.
+	wasRepaired bool
 }
 
 // ensure updates the tables to build(want). To save work, it first calls trim with the last input and want. trim drops
@@ -40,6 +42,7 @@ func (m *tableCache[T]) ensure(ctx context.Context, c *nft.Conn, want T, trim fu
 	case err != nil:
 	case !applied:
 		changes, err = c.Ensure(ctx, &m.memo, build(want)...)
+		m.wasRepaired = m.wasRepaired || changes > 0 && !dry
 	case plan.From(ctx).IsThorough():
 		var missed int
 		missed, err = c.Verify(ctx, &m.memo, build(want)...)

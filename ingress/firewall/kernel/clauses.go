@@ -160,9 +160,12 @@ func roleOf(e attrs) role {
 		}
 		return loads
 	case "objref":
-		const counter, helper, timeout = 1, 3, 7 // NFT_OBJECT_*
-		if slices.Contains([]uint32{counter, helper, timeout}, a.number(unix.NFTA_OBJREF_IMM_TYPE)) {
+		const counter, helper, limit, connLimit, timeout = 1, 3, 4, 5, 7 // NFT_OBJECT_*
+		switch a.number(unix.NFTA_OBJREF_IMM_TYPE) {
+		case counter, helper, timeout:
 			return observes
+		case limit, connLimit:
+			return tests
 		}
 	}
 	return listed(exprRoles, unknownCondition)

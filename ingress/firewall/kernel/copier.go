@@ -3,10 +3,8 @@ package kernel
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
@@ -21,18 +19,30 @@ import (
 // as they are, so the kernel evaluates them exactly as it does the originals. The copy leaves out all that cannot
 // change the verdict.
 type copier struct {
-	from      inputTable
-	stage     stage
-	prefix    string // of the names of its chains, verdict maps and anonymous sets
-	marksVary bool
-	effects   map[string]effect // by the name of the original chain
+	from        inputTable
+	stage       stage
+	copiesMarks bool
+	copied      map[string]chainCopy // by the name of the original chain
 
-	chains          []nft.RawChain
-	namedSets       map[string]nft.RawSet
-	unrepeated      []firewall.Unrepeated
-	setsMarks       bool
-	readsDynamicSet bool
-	err             error
+	// These have what the copy consists of, by name.
+	chains    map[string]nft.RawChain
+	fixedSets map[string]nft.RawSet
+	lists     map[string]listCopy
+	objects   map[string]nft.RawObject
+
+	effect                effect // of the base chain
+	isNeeded              bool   // see copyBases
+	unrepeated            []firewall.Unrepeated
+	setsMarks, testsMarks bool
+	setsInRules           map[string]bool // see copiedRules
+	changesSilently       bool
+	err                   error
+}
+
+// chainCopy describes the copy of a chain. It only exists if its effect matters.
+type chainCopy struct {
+	name   string
+	effect effect
 }
 
 // effect describes what a chain or a verdict can do to a packet.
@@ -51,35 +61,35 @@ func (e effect) or(f effect) effect {
 // matters reports whether a chain with this effect differs from an empty one.
 func (e effect) matters() bool { return e.accepts || e.refuses || e.updates }
 
-func newCopier(from inputTable, s stage, base string, marksVary bool) *copier {
-	return &copier{from: from, stage: s, prefix: s.name + "." + base + ".", marksVary: marksVary,
-		effects: map[string]effect{}, namedSets: map[string]nft.RawSet{}}
+func newCopier(from inputTable, s stage, copiesMarks bool) *copier {
+	return &copier{from: from, stage: s, copiesMarks: copiesMarks, copied: map[string]chainCopy{},
+		chains: map[string]nft.RawChain{}, fixedSets: map[string]nft.RawSet{}, lists: map[string]listCopy{},
+		objects: map[string]nft.RawObject{}, setsInRules: map[string]bool{}}
 }
 
-// copyBase copies a base chain, and reports whether it may refuse a packet.
-func (c *copier) copyBase(b inputChain) bool {
+// copyBase copies a base chain to a hook with the given priority.
+func (c *copier) copyBase(b inputChain, priority int32) {
 	v, e := c.copyVerdict(expr.Verdict{Kind: expr.VerdictJump, Chain: b.name})
 	policy := nft.RawChain{Name: c.stage.name + "-policy." + b.name, Rules: []nft.RawRule{verdictRule(v)}}
 	if b.drops && e.continues {
 		policy.Rules, e.refuses = append(policy.Rules, verdictRule(c.stage.refusal)), true
 	}
-	hook := nft.RawChain{Name: c.stage.name + "-hook." + b.name, Base: &c.stage.hook,
-		Rules: c.stage.entry(c.from.family, policy.Name)}
-	c.chains = append(c.chains, policy, hook)
-	return e.refuses
+	policy = withOwnNames(policy)
+	hook := c.stage.hookChain(b.name, priority, c.stage.entry(c.from.id.Family, policy.Name))
+	c.chains[policy.Name], c.chains[hook.Name], c.effect = policy, hook, e
 }
 
 func verdictRule(v expr.Verdict) nft.RawRule { return nft.RawRule{Exprs: [][]byte{verdictExpr(v)}} }
 
-// copyChain copies a chain once, if it matters, and returns its effect.
-func (c *copier) copyChain(name string) effect {
-	if e, isKnown := c.effects[name]; isKnown {
-		return e
+// copyChain copies a chain once.
+func (c *copier) copyChain(name string) chainCopy {
+	if copied, isKnown := c.copied[name]; isKnown {
+		return copied
 	}
-	c.effects[name] = effect{returns: true} // the kernel allows no loops, but the rules may change while they are read
+	c.copied[name] = chainCopy{effect: effect{returns: true}} // the kernel allows no loops, but the rules may change while they are read
 	rules, err := c.from.rules(name)
 	c.err = cmp.Or(c.err, err)
-	out, total := nft.RawChain{Name: c.prefix + name}, effect{}
+	out, total := nft.RawChain{Name: c.stage.name + "." + name}, effect{}
 	reachesEnd := true
 	for i, exprs := range rules {
 		r, e := c.copyRule(fmt.Sprintf("rule %d of chain %s", i+1, name), exprs)
@@ -94,10 +104,11 @@ func (c *copier) copyChain(name string) effect {
 	}
 	total.returns, total.continues = total.returns || reachesEnd, false
 	if total.matters() {
-		c.chains = append(c.chains, out)
+		out = withOwnNames(out)
+		c.chains[out.Name] = out
 	}
-	c.effects[name] = total
-	return total
+	c.copied[name] = chainCopy{out.Name, total}
+	return c.copied[name]
 }
 
 // copyVerdict returns the copy of a verdict, and its effect.
@@ -110,8 +121,9 @@ func (c *copier) copyVerdict(v expr.Verdict) (expr.Verdict, effect) {
 	case expr.VerdictReturn:
 		return v, effect{returns: true}
 	case expr.VerdictJump, expr.VerdictGoto:
-		e := c.copyChain(v.Chain)
-		v.Chain = c.prefix + v.Chain
+		target := c.copyChain(v.Chain)
+		e := target.effect
+		v.Chain = target.name
 		otherwise := expr.VerdictReturn
 		if v.Kind == expr.VerdictJump {
 			e.continues, e.returns, otherwise = e.returns, false, expr.VerdictContinue
@@ -129,6 +141,7 @@ type ruleCopy struct {
 	conditions  []attrs
 	sets        []nft.RawSet
 	updates     bool
+	setsMark    bool
 	verdict     []attrs // an immediate verdict, or the lookup in a verdict map with its loads
 	verdictSets []nft.RawSet
 	effect      effect // of the verdict
@@ -150,8 +163,8 @@ func (c *copier) copyRule(name string, exprs []attrs) (nft.RawRule, effect) {
 	}
 	known := c.decode(r.conditions)
 	if r.unknown != "" {
-		// The packet may or may not match. It gets in only if it would in both cases.
-		mayClose := r.effect.refuses || r.effect.returns
+		// The packet may or may not match. It gets in only if it would in both cases. A mark may lead to a drop.
+		mayClose := r.effect.refuses || r.effect.returns || r.setsMark
 		c.noteUnrepeated(name, r, known, mayClose)
 		if !mayClose {
 			return nft.RawRule{}, ignored
@@ -168,7 +181,7 @@ func (c *copier) copyRule(name string, exprs []attrs) (nft.RawRule, effect) {
 func (c *copier) decode(conditions []attrs) firewall.Rule {
 	var exprs []expr.Any
 	for _, e := range conditions {
-		exprs = appendExpr(exprs, decodeExpr(nftables.TableFamily(c.from.family), e))
+		exprs = appendExpr(exprs, decodeExpr(nftables.TableFamily(c.from.id.Family), e))
 	}
 	return read(exprs)
 }
@@ -182,7 +195,7 @@ func (c *copier) noteUnrepeated(name string, r ruleCopy, known firewall.Rule, ma
 	default:
 		return
 	}
-	chain := firewall.Chain{Family: c.from.family.String(), Table: c.from.name, Legacy: c.from.legacy}
+	chain := firewall.Chain{Family: c.from.id.Family.String(), Table: c.from.id.Name, Legacy: c.from.legacy}
 	c.unrepeated = append(c.unrepeated,
 		firewall.Unrepeated{Name: chain.Qualify(name), Part: r.unknown, Family: chain.Family, Rule: known})
 }
@@ -190,9 +203,14 @@ func (c *copier) noteUnrepeated(name string, r ruleCopy, known firewall.Rule, ma
 func (c *copier) addClause(r *ruleCopy, cl clause) {
 	unknown := c.unknownIn(cl)
 	r.unknown = cmp.Or(r.unknown, unknown)
-	switch last := cl.last(); roleOf(last) {
-	case marks:
-		c.setsMarks = true
+	last := cl.last()
+	role := roleOf(last)
+	c.setsMarks = c.setsMarks || role == marks
+	c.testsMarks = c.testsMarks || role != marks && slices.ContainsFunc(cl, concernsMark)
+	if role == marks && c.copiesMarks {
+		role, r.setsMark = updates, true
+	}
+	switch role {
 	case drops, unknownVerdict:
 		r.verdict, r.effect = []attrs{verdictExpr(c.stage.refusal)}, effect{refuses: true}
 	case decides:
@@ -206,7 +224,7 @@ func (c *copier) addClause(r *ruleCopy, cl clause) {
 		if unknown == "" {
 			exprs, sets, _ := c.copyClause(cl)
 			r.conditions, r.sets = append(r.conditions, exprs...), append(r.sets, sets...)
-			r.updates = r.updates || roleOf(last) == updates
+			r.updates = r.updates || role == updates
 		}
 	}
 }
@@ -217,8 +235,8 @@ func (c *copier) unknownIn(cl clause) string {
 		switch r := roleOf(e); {
 		case r == unknownCondition, r == unknownVerdict:
 			return label(e)
-		case c.marksVary && concernsMark(e) && roleOf(cl.last()) != marks:
-			return "mark"
+		case exprName(e) == "match" && label(e) == "set" && c.copyIPSetMatch(exprData(e)) == nil:
+			return "set"
 		}
 	}
 	return ""
@@ -230,7 +248,7 @@ func (c *copier) resolve(cl clause) (rest clause, mayMatch bool) {
 	last := cl.last()
 	a := exprData(last)
 	if exprName(last) == "match" {
-		if matches, known := matchesState(decodeMatch(nftables.TableFamily(c.from.family), a), c.stage.state); known {
+		if matches, known := matchesState(decodeMatch(nftables.TableFamily(c.from.id.Family), a), c.stage.state); known {
 			return nil, matches
 		}
 	}
@@ -240,13 +258,16 @@ func (c *copier) resolve(cl clause) (rest clause, mayMatch bool) {
 	case exprName(last) == "cmp" && (op == unix.NFT_CMP_EQ || op == unix.NFT_CMP_NEQ):
 		return nil, bytes.Equal(value, a.value(unix.NFTA_CMP_DATA)) == (op == unix.NFT_CMP_EQ)
 	case exprName(last) == "lookup":
-		elems, err := c.from.elements(a.text(unix.NFTA_LOOKUP_SET))
-		if err != nil || slices.ContainsFunc(elems, isIntervalEnd) {
+		if declared, _ := c.from.set(a.text(unix.NFTA_LOOKUP_SET)); declared.number(unix.NFTA_SET_FLAGS)&unix.NFT_SET_INTERVAL != 0 {
 			break
 		}
-		i := slices.IndexFunc(elems, func(e attrs) bool { return bytes.Equal(e.value(unix.NFTA_SET_ELEM_KEY), value) })
-		if i >= 0 && elems[i].verdict(unix.NFTA_SET_ELEM_DATA) != nil {
-			return clause{verdictExpr(*elems[i].verdict(unix.NFTA_SET_ELEM_DATA))}, true
+		elems := c.readAsRules(a.text(unix.NFTA_LOOKUP_SET))
+		i := slices.IndexFunc(elems, func(e element) bool { return e.key == string(value) })
+		if i < 0 {
+			i = slices.IndexFunc(elems, func(e element) bool { return e.key == "" }) // `*`
+		}
+		if i >= 0 && attrs(elems[i].data).verdict(unix.NFTA_SET_ELEM_DATA) != nil {
+			return clause{verdictExpr(*attrs(elems[i].data).verdict(unix.NFTA_SET_ELEM_DATA))}, true
 		}
 		isNegated := a.number(unix.NFTA_LOOKUP_FLAGS)&unix.NFT_LOOKUP_F_INV != 0
 		return nil, (i >= 0) != isNegated
@@ -263,75 +284,4 @@ func matchesState(m *expr.Match, state uint32) (matches, known bool) {
 	}
 	isNegated := info.InvertFlags&uint16(xt.ConntrackState) != 0
 	return (uint32(info.StateMask)&state != 0) != isNegated, true
-}
-
-// copyClause copies a clause with its sets. It returns the anonymous ones, and the effect of a verdict map.
-func (c *copier) copyClause(cl clause) (exprs []attrs, anonymous []nft.RawSet, verdicts effect) {
-	verdicts.continues = true // if the map lacks the key
-	for _, e := range cl {
-		name, a := exprName(e), exprData(e)
-		if name == "lookup" || name == "dynset" {
-			const nameAttr = unix.NFTA_LOOKUP_SET // and NFTA_DYNSET_SET_NAME
-			set, isAnonymous, ofSet := c.copySet(a.text(nameAttr), name == "lookup")
-			if isAnonymous {
-				anonymous = append(anonymous, set)
-			}
-			a, verdicts = a.withText(nameAttr, set.Name), verdicts.or(ofSet)
-		}
-		if name == "dynset" {
-			a = resendableDynset(a)
-		}
-		exprs = append(exprs, newExpr(name, a))
-	}
-	return exprs, anonymous, verdicts
-}
-
-// resendableDynset corrects the two attributes that the kernel does not accept as it lists them.
-func resendableDynset(a attrs) attrs {
-	if bytes.Equal(a.at(unix.NFTA_DYNSET_TIMEOUT), make([]byte, 8)) {
-		a = a.without(unix.NFTA_DYNSET_TIMEOUT)
-	}
-	const expressions, hasExpressions = 10, 2 // NFTA_DYNSET_EXPRESSIONS, NFT_DYNSET_F_EXPR
-	if a.at(expressions) != nil {
-		a = a.withNumber(unix.NFTA_DYNSET_FLAGS, a.number(unix.NFTA_DYNSET_FLAGS)|hasExpressions)
-	}
-	return a
-}
-
-// elementTimeout keeps a copied element until a reading finds that the original has expired.
-var elementTimeout = binary.BigEndian.AppendUint64(nil, uint64((365 * 24 * time.Hour).Milliseconds()))
-
-// copySet copies a set, and returns the effect of its verdicts. Unless a rule looks it up, the copy is empty: the
-// elements of a meter change with each client, and concern only the host's own ports.
-func (c *copier) copySet(name string, isLookedUp bool) (out nft.RawSet, isAnonymous bool, verdicts effect) {
-	declared, err := c.from.set(name)
-	c.err = cmp.Or(c.err, err)
-	flags := declared.number(unix.NFTA_SET_FLAGS)
-	isAnonymous = flags&unix.NFT_SET_ANONYMOUS != 0
-	out = nft.RawSet{Name: name, Attrs: declared.only(unix.NFTA_SET_FLAGS, unix.NFTA_SET_KEY_TYPE, unix.NFTA_SET_KEY_LEN,
-		unix.NFTA_SET_DATA_TYPE, unix.NFTA_SET_DATA_LEN, unix.NFTA_SET_POLICY, unix.NFTA_SET_DESC, unix.NFTA_SET_TIMEOUT,
-		unix.NFTA_SET_GC_INTERVAL, unix.NFTA_SET_USERDATA, setExpr, setExpressions)}
-	if isAnonymous || declared.number(unix.NFTA_SET_DATA_TYPE) == unix.NFT_DATA_VERDICT {
-		out.Name = c.prefix + name
-	}
-	var elems []attrs
-	if isLookedUp {
-		elems, err = c.from.elements(name)
-		c.err = cmp.Or(c.err, err)
-		c.readsDynamicSet = c.readsDynamicSet || flags&(unix.NFT_SET_TIMEOUT|unix.NFT_SET_EVAL) != 0
-	}
-	for _, e := range elems {
-		if v := e.verdict(unix.NFTA_SET_ELEM_DATA); v != nil {
-			copied, ofVerdict := c.copyVerdict(*v)
-			e, verdicts = e.withVerdict(unix.NFTA_SET_ELEM_DATA, copied), verdicts.or(ofVerdict)
-		}
-		if flags&unix.NFT_SET_TIMEOUT != 0 && !isIntervalEnd(e) {
-			e = e.with(unix.NFTA_SET_ELEM_TIMEOUT, elementTimeout)
-		}
-		out.Elems = append(out.Elems, e)
-	}
-	if _, have := c.namedSets[out.Name]; !isAnonymous && (isLookedUp || !have) {
-		c.namedSets[out.Name] = out
-	}
-	return out, isAnonymous, verdicts
 }

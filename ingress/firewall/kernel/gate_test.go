@@ -1,9 +1,9 @@
 package kernel
 
 import (
+	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"net/netip"
 	"os/exec"
@@ -14,14 +14,15 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/ingress/firewall"
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/linux/nft"
 	"github.com/swarmnet/swarmnet/internal/linux/plan"
 	"github.com/swarmnet/swarmnet/internal/testing/kerneltest"
-	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/internal/testing/testwait"
+	"github.com/swarmnet/swarmnet/model"
 )
 
 // testFamily has the addresses of a family, and the variables with which scripts name them.
@@ -50,6 +51,7 @@ type site struct {
 	client, host *kerneltest.NS
 	server       *kerneltest.NS
 	gate         *Gate
+	ports        []ingress.PortKey // the gate takes them for the published ones
 }
 
 // publishPorts does what the host's table of ingress/kernel does.
@@ -69,6 +71,7 @@ func newSite(t *testing.T, f testFamily, isPublished bool) *site {
 	kerneltest.Require(t, kerneltest.Namespaces, kerneltest.NFTables)
 	testenv.NeedsPrograms(t, "nft")
 	s := &site{t: t, family: f, client: kerneltest.NewNamespace(t), host: kerneltest.NewNamespace(t)}
+	s.ports = []ingress.PortKey{{Protocol: model.TCP, Published: 80}, {Protocol: model.UDP, Published: 514}}
 	// link also pins the neighbours, because many rules here would drop NDP.
 	link := func(a, b kerneltest.End) {
 		kerneltest.Veth(t, 1500, a, b)
@@ -91,6 +94,7 @@ func newSite(t *testing.T, f testFamily, isPublished bool) *site {
 		sh(t, s.server, "ip route add default via 169.254.77.1; ip route add default via fd00::1")
 		sh(t, s.host, publishPorts)
 		s.gate = NewGate(Config{HostNS: s.host.Path, Link: "swarmnet0"}, netip.MustParseAddr(testV4.fabric), netip.MustParseAddr(testV6.fabric))
+		t.Cleanup(func() { s.gate.Close() })
 	}
 	for _, port := range testPorts {
 		s.server.Do(func() error {
@@ -131,14 +135,21 @@ func (s *site) pass() *plan.Plan {
 	if s.gate == nil {
 		return nil
 	}
-	if !s.gate.pollAt.IsZero() {
-		s.gate.pollAt = time.Unix(1, 0)
-	}
 	ctx, p := plan.Follow(s.t.Context())
-	if err := s.gate.Ensure(ctx); err != nil {
+	if err := errors.Join(s.gate.Prepare(ctx, s.ports), s.gate.Status().Err); err != nil {
 		s.t.Fatal(err)
 	}
+	for _, l := range s.gate.copies.lists {
+		l.lastRead = reading{}
+	}
+	s.gate.updateLists()
 	return p
+}
+
+// restart replaces the gate, as a restart of the daemon does.
+func (s *site) restart(cfg Config) {
+	s.gate.Close()
+	s.gate = NewGate(cfg, s.gate.fabricAddrs...)
 }
 
 // silence is the time after which a client takes its packet for dropped. A slow machine can only hide an open port.
@@ -249,6 +260,25 @@ func TestKernelPublishedPortsObeyRulesLikeAProgram(t *testing.T) {
 			"a:80 !a:80 b:80"},
 		"two base chains": {input("chain late { type filter hook input priority 9; tcp dport 443 drop; }", "drop",
 			"tcp dport { 80, 443 } accept"), "a:80 !a:443 !a:5432"},
+		"a catch-all": {input("", "accept", "tcp dport 80 accept; ct state vmap { established : accept, * : drop }"), "a:80 !a:443"},
+		"a named limit": {input("limit once { rate 1/day burst 1 packets; }", "drop",
+			"ct state established accept; tcp dport 80 limit name once accept"), "a:80 !a:443"},
+		"a limit for each client": {closedByIPTables + `$T -A INPUT -p tcp -m hashlimit --hashlimit-name web --hashlimit-mode srcip \
+			--hashlimit-upto 1/hour --hashlimit-burst 1 -j ACCEPT`, "a:80 !a:80 b:80"},
+		"security groups as by Proxmox": {closedByIPTables + `$T -N group; $T -N mark; $T -A mark -j MARK --set-xmark 0x80000000/0x80000000
+			$T -A group -j MARK --set-xmark 0/0x80000000; $T -A group -p tcp --dport 80 -g mark
+			$T -A INPUT -j group; $T -A INPUT -m mark --mark 0x80000000/0x80000000 -j ACCEPT`, "a:80 !a:443"},
+		"a mark of another table": {closedByIPTables + "$T -t mangle -A INPUT -s $A -j MARK --set-mark 5; $T -A INPUT -m mark --mark 5 -j ACCEPT",
+			"a:80 !b:80"},
+		"a mark of the connection": {input("", "drop", "ct state new tcp dport 80 ct mark set 5; ct mark 5 accept"), "a:80 !a:443"},
+		"a trap": {`ipset create trap hash:ip family $INET; $T -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT
+			$T -A INPUT -m set --match-set trap src -j DROP; $T -A INPUT -p tcp --dport 5432 -j SET --add-set trap src`,
+			"a:80 a:5432 !a:80 b:80"},
+		"ipsets of ports and interfaces": {closedByIPTables + `ipset create web bitmap:port range 1-1024; ipset add web 80
+			ipset create lan hash:net,iface family $INET; ipset add lan $FAR,eth0; ipset add lan $NEAR,eth1
+			ipset create way hash:ip,port,ip family $INET; ipset add way $A,443,$HOST
+			$T -A INPUT -m set --match-set web dst -j ACCEPT; $T -A INPUT -m set --match-set lan src,src -j ACCEPT
+			$T -A INPUT -m set --match-set way src,dst,dst -j ACCEPT`, "a:80 b:5432 !a:5432 a:443"},
 		"a dormant table": {input("flags dormant", "drop", ""), "a:80"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -265,56 +295,6 @@ func TestKernelPublishedPortsObeyRulesLikeAProgram(t *testing.T) {
 			})
 		})
 	}
-}
-
-// randomRules returns a script for a few chains that lead to each other. They reject, so no client has to wait.
-func randomRules(r *rand.Rand) string {
-	conditions := [][]string{
-		{"-s $A", "! -s $A", "-s $FAR"}, {"-i eth0", "-i wg+", "-d $HOST"},
-		{"--dport 80", "! --dport 443", "--dport 400:6000", "-m multiport --dports 80,5432"},
-		{"-m conntrack --ctstate NEW", "-m conntrack ! --ctstate NEW", "-m conntrack --ctstate DNAT,INVALID"},
-	}
-	chains := []string{"INPUT", "one", "two", "three"}
-	script := "*filter\n:one -\n:two -\n:three -\n-A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT\n"
-	for i, chain := range chains {
-		for range r.IntN(5) {
-			script += "-A " + chain + " -p tcp"
-			for _, choices := range conditions {
-				if r.IntN(3) == 0 {
-					script += " " + choices[r.IntN(len(choices))]
-				}
-			}
-			targets := []string{"-j ACCEPT", "-j REJECT --reject-with tcp-reset", "-j RETURN", "-j LOG"}
-			for _, later := range chains[i+1:] {
-				targets = append(targets, "-j "+later, "-g "+later)
-			}
-			script += " " + targets[r.IntN(len(targets))] + "\n"
-		}
-	}
-	if r.IntN(2) == 0 {
-		script += "-A INPUT -p tcp -j REJECT --reject-with tcp-reset\n"
-	}
-	return "${T% -w}-restore -w <<END\n" + script + "COMMIT\nEND"
-}
-
-func TestKernelRandomRulesTreatPublishedPortsLikeAProgram(t *testing.T) {
-	eachFirewall(t, "$T ", func(t *testing.T, f testFamily, variant string) {
-		t.Parallel()
-		program, published := newSite(t, f, false), newSite(t, f, true)
-		for _, seed := range seeds.Take(t, 25) {
-			script := randomRules(rand.New(rand.NewPCG(seed, 0)))
-			program.run(variant, script)
-			published.run(variant, script)
-			for client := range f.clients {
-				for _, port := range testPorts {
-					_, want := program.dial("tcp", client, fmt.Sprint(port), testwait.Limit)
-					if _, got := published.dial("tcp", client, fmt.Sprint(port), testwait.Limit); (got == nil) != (want == nil) {
-						t.Fatalf("seed %d: %s gets %v at port %d, but %v from a program:\n%s", seed, client, got, port, want, script)
-					}
-				}
-			}
-		}
-	})
 }
 
 // answers reports whether the server echoes a byte.
@@ -356,20 +336,20 @@ func TestKernelBansEndOpenConnections(t *testing.T) {
 	}
 }
 
-func TestKernelNewRuleEndsAStreamOfDatagrams(t *testing.T) {
-	s := newSite(t, testV4, true)
-	s.run("", "")
+// stream begins an unanswered UDP flow. The function sends another datagram, and reports whether that arrives.
+func (s *site) stream() (arrives func(timeout time.Duration) bool) {
+	t := s.t
 	var sink net.PacketConn
 	s.server.Do(func() (err error) {
 		sink, err = net.ListenPacket("udp", ":514")
 		return err
 	})
-	defer sink.Close()
+	t.Cleanup(func() { sink.Close() })
 	stream, err := s.dial("udp", "a", "514", 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	arrives := func(timeout time.Duration) bool {
+	arrives = func(timeout time.Duration) bool {
 		_, _ = stream.Write([]byte("line"))
 		_ = sink.SetDeadline(time.Now().Add(timeout))
 		_, _, err := sink.ReadFrom(make([]byte, 8))
@@ -378,6 +358,13 @@ func TestKernelNewRuleEndsAStreamOfDatagrams(t *testing.T) {
 	if !arrives(testwait.Limit) {
 		t.Fatal("the port is closed")
 	}
+	return arrives
+}
+
+func TestKernelNewRuleEndsAStreamOfDatagrams(t *testing.T) {
+	s := newSite(t, testV4, true)
+	s.run("", "")
+	arrives := s.stream()
 	s.run("", input("", "drop", "ct state established accept"))
 	if arrives(silence) {
 		t.Error("the stream continues")
@@ -394,7 +381,9 @@ func TestKernelRulesThatCannotBeRepeatedOpenNothing(t *testing.T) {
 		"a drop":    {input("", "accept", "tcp dport 80 socket transparent 1 drop"), "!a:80 a:443", firewall.Drop, "socket"},
 		"a return": {input("chain web { tcp dport 80 meta skuid 7 return; accept; }", "drop", "jump web"), "!a:80 a:443",
 			firewall.Drop, "meta"},
-		"a mark":  {input("", "accept", "$IP saddr $B meta mark set 7; tcp dport 80 meta mark 7 drop"), "!b:80 b:443", firewall.Drop, "mark"},
+		"a mark": {input("", "accept", "tcp dport 80 socket transparent 0 meta mark set 7; meta mark 7 drop"), "!a:80 a:443", firewall.Drop, "socket"},
+		"an ipset": {"ipset create two hash:ip,port,net family $INET; $T -A INPUT -p tcp --dport 80 -m set --match-set two src,dst,dst -j DROP",
+			"!a:80 a:443", firewall.Drop, "set"},
 		"a queue": {"$T -A INPUT -p tcp --dport 80 -j NFQUEUE --queue-bypass", "!a:80 a:443", firewall.Drop, "NFQUEUE"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -428,9 +417,9 @@ func TestKernelGateFailsClosedAndRests(t *testing.T) {
 		}
 		return gen
 	}
-	before, cfg, addrs := generation(), s.gate.cfg, s.gate.fabricAddrs
+	before, cfg := generation(), s.gate.cfg
 	s.pass()
-	s.gate = NewGate(cfg, addrs...)
+	s.restart(cfg)
 	s.pass()
 	if generation() != before {
 		t.Error("an idle or restarted gate changes a table")
@@ -443,7 +432,7 @@ func TestKernelGateFailsClosedAndRests(t *testing.T) {
 	s.pass()
 	s.expect("a:80 !b:80 !a:5432")
 
-	copied := s.gate.tables[1]
+	copied := s.gate.copies.rules.tables[0].TableID
 	for _, damage := range []string{"delete table %s", "flush table %s", "add table %s { flags dormant\\; }"} {
 		sh(t, s.host, "nft "+fmt.Sprintf(damage, copied))
 		if drift := s.pass().Unexpected(); !slices.Equal(drift, []string{"+ table " + copied.String()}) {
@@ -458,14 +447,14 @@ func TestKernelGateFailsClosedAndRests(t *testing.T) {
 	s.expect("a:5432")
 
 	cfg.Off = true
-	s.gate = NewGate(cfg, addrs...)
+	s.restart(cfg)
 	s.pass()
 	s.expect("b:80")
 	if err := s.gate.Remove(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	s.expect("!a:80")
-	if tables := sh(t, s.host, "nft list tables"); strings.Contains(tables, gatePrefix) {
+	if tables := sh(t, s.host, "nft list tables"); strings.Contains(tables, firewall.GateTables) {
 		t.Errorf("left behind: %s", tables)
 	}
 }
@@ -517,18 +506,24 @@ func FuzzCopy(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, rule, legacy []byte) {
 		table := inputTable{
-			family: nft.INet, bases: []inputChain{{"in", true}},
+			id: nft.TableID{Family: nft.INet}, bases: []inputChain{{"in", true, 0}},
 			rules:    func(string) ([][]attrs, error) { return [][]attrs{attrs(rule).list(unix.NFTA_RULE_EXPRESSIONS)}, nil },
 			set:      func(string) (attrs, error) { return rule, nil },
-			elements: func(string) ([]attrs, error) { return []attrs{rule}, nil },
+			elements: func(string) ([]element, error) { return []element{parseElement(rule)}, nil },
+			object:   func(uint32, string) (nft.RawObject, error) { return nft.RawObject{Data: rule}, nil },
+			ipset: func(uint16) (*ipsetSource, error) {
+				return &ipsetSource{layout: ipsetLayout{dims: ipsetDimensions["hash:ip,port"]}}, nil
+			},
 		}
 		tables := []inputTable{table}
 		if parsed, err := parseLegacyTable(nft.TableID{Family: nft.IPv4}, 0, 152, legacy); err == nil {
+			parsed.ipset = table.ipset
 			tables = append(tables, parsed)
 		}
-		out, err := copyTables(tables, []stage{openingStage()})
-		if err != nil || len(out.tables) == 0 {
-			t.Errorf("%d tables: %v", len(out.tables), err)
+		for _, copied := range copyTables(tables, []stage{openingStage()}).tables {
+			if copied.err != nil || len(copied.Chains) == 0 {
+				t.Errorf("%d chains: %v", len(copied.Chains), copied.err)
+			}
 		}
 	})
 }

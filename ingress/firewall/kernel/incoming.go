@@ -17,6 +17,15 @@ type lastReading struct {
 	err    error
 }
 
+// isUntouched reports whether no other program has changed a table since the last call with the memo.
+func (g *Gate) isUntouched(ns *netns.Handle, memo *nft.Memo) (untouched bool) {
+	err := g.cfg.Clocks.With(ns, func(c *nft.Conn) (err error) {
+		untouched, err = c.Untouched(memo)
+		return err
+	})
+	return err == nil && untouched
+}
+
 // Incoming is AllChains for the hook Input, but reads them again only if they may have changed. Callers share the result.
 func (g *Gate) Incoming(ctx context.Context) ([]firewall.Chain, error) {
 	ns, err := netns.OpenOrCurrent(g.cfg.HostNS)

@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
-	"slices"
 	"unsafe"
 
 	"github.com/google/nftables/expr"
@@ -19,12 +17,14 @@ import (
 // a target (linux/netfilter_ipv4/ip_tables.h, linux/netfilter/x_tables.h). nftables can run those matches unchanged. So
 // this file converts a table to the expressions that iptables-nft would have written.
 
+// legacyPriorities has the tables that can filter incoming packets (linux/netfilter_ipv4.h).
+var legacyPriorities = map[string]int32{"mangle": -150, "filter": 0, "security": 50}
+
 // legacyInputTables returns the tables of iptables-legacy that are in use, and can filter incoming packets.
 func legacyInputTables(ns *netns.Handle) (out []nft.TableID) {
 	for _, family := range []nft.Family{nft.IPv4, nft.IPv6} {
-		inUse := LegacyTables(ns, family == nft.IPv6)
-		for _, name := range []string{"mangle", "filter", "security"} {
-			if slices.Contains(inUse, name) {
+		for _, name := range LegacyTables(ns, family == nft.IPv6) {
+			if _, filters := legacyPriorities[name]; filters {
 				out = append(out, nft.TableID{Family: family, Name: name})
 			}
 		}
@@ -40,10 +40,10 @@ type legacyInfo struct {
 	Entries, Size    uint32
 }
 
-func readLegacyTable(ns *netns.Handle, id nft.TableID) (t inputTable, err error) {
+func readLegacyTable(ns *netns.Handle, id nft.TableID) (t inputTable) {
 	var info legacyInfo
 	var entries []byte
-	err = ns.Do(func() (err error) {
+	err := ns.Do(func() (err error) {
 		const attempts = 3
 		for range attempts {
 			if info, entries, err = getLegacyEntries(id); !errors.Is(err, unix.EAGAIN) { // the table has changed its size
@@ -56,9 +56,9 @@ func readLegacyTable(ns *netns.Handle, id nft.TableID) (t inputTable, err error)
 		t, err = parseLegacyTable(id, int(info.Entry[unix.NF_INET_LOCAL_IN]), int(info.Underflow[unix.NF_INET_LOCAL_IN]), entries)
 	}
 	if err != nil {
-		return inputTable{}, fmt.Errorf("cannot read table %s of iptables-legacy: %w", id, err)
+		return inputTable{id: id, legacy: true, err: err}
 	}
-	return t, nil
+	return t
 }
 
 func getLegacyEntries(id nft.TableID) (info legacyInfo, entries []byte, err error) {
@@ -163,7 +163,7 @@ func parseLegacyTable(id nft.TableID, input, policy int, all []byte) (inputTable
 			chainAt[entries[i].offset] = unix.ByteSliceToString(head.data)
 		}
 	}
-	t := inputTable{family: id.Family, name: id.Name, legacy: true}
+	t := inputTable{id: id, legacy: true}
 	chains, chain := map[string][][]attrs{}, ""
 	for _, e := range entries {
 		if name, begins := chainAt[e.offset]; begins {
@@ -171,7 +171,7 @@ func parseLegacyTable(id nft.TableID, input, policy int, all []byte) (inputTable
 		}
 		switch {
 		case e.offset == policy:
-			t.bases, chain = []inputChain{{base, e.verdict(layout, chainAt).Kind != expr.VerdictAccept}}, ""
+			t.bases, chain = []inputChain{{base, e.verdict(layout, chainAt).Kind != expr.VerdictAccept, legacyPriorities[id.Name]}}, ""
 		case chain != "" && e.target().name != "ERROR":
 			chains[chain] = append(chains[chain], e.exprs(id.Family, chainAt))
 		}
@@ -202,11 +202,7 @@ func (e legacyEntry) verdict(l legacyLayout, chainAt map[int]string) expr.Verdic
 }
 
 func (e legacyEntry) exprs(family nft.Family, chainAt map[int]string) (out []attrs) {
-	for _, x := range e.conditions(family) {
-		if b, err := expr.Marshal(byte(family), x); err == nil { // these have no field that could be invalid
-			out = append(out, b)
-		}
-	}
+	out = marshal(family, e.conditions(family)...)
 	for i, x := range e.extensions {
 		// NFTA_TARGET_* have the same numbers.
 		a := attrs{}.withText(unix.NFTA_MATCH_NAME, x.name).withNumber(unix.NFTA_MATCH_REV, uint32(x.revision)).

@@ -37,14 +37,25 @@ func Open(ns *netns.Handle) (*Conn, error) { return OpenWith(ns, &Clocks{}) }
 
 // OpenWith opens a connection to the namespace. Memos are valid as long as the clocks. Connections with the same
 // clocks know each other's changes.
-func OpenWith(ns *netns.Handle, clocks *Clocks) (*Conn, error) { return open(ns.FD(), clocks) }
+func OpenWith(ns *netns.Handle, clocks *Clocks) (*Conn, error) {
+	return open(netlink.Config{NetNS: ns.FD()}, clocks)
+}
+
+// largestDatagram is the size in octets of the largest reply or event.
+const largestDatagram = 64 << 10
+
+// OpenReader is like Open, for listing long chains and sets. For each datagram, the kernel walks past all objects that it
+// has listed so far. It fills larger ones for a reader with a larger buffer.
+func OpenReader(ns *netns.Handle) (*Conn, error) {
+	return open(netlink.Config{NetNS: ns.FD(), MessageBufferSize: largestDatagram}, &Clocks{})
+}
 
 // OpenHere opens a connection to the namespace of the calling thread. Unlike Open, it also works while /proc is that of
 // another pid namespace.
-func OpenHere() (*Conn, error) { return open(0, &Clocks{}) }
+func OpenHere() (*Conn, error) { return open(netlink.Config{}, &Clocks{}) }
 
-func open(nsFD int, clocks *Clocks) (*Conn, error) {
-	nc, err := netlink.Dial(unix.NETLINK_NETFILTER, &netlink.Config{NetNS: nsFD})
+func open(cfg netlink.Config, clocks *Clocks) (*Conn, error) {
+	nc, err := netlink.Dial(unix.NETLINK_NETFILTER, &cfg)
 	if err != nil {
 		return nil, fmt.Errorf("cannot open nfnetlink: %w", err)
 	}
@@ -117,17 +128,7 @@ var errMoved = errors.New("the tables were changed meanwhile")
 // It returns the new generation.
 func (c *Conn) commit(gen uint32, list []unit) (uint32, error) {
 	for len(list) > 0 {
-		n, size := 0, 0
-		for ; n < len(list); n++ {
-			add := 0
-			for _, m := range list[n] {
-				add += len(m.body) + unix.NLMSG_HDRLEN + 4
-			}
-			if n > 0 && size+add > c.limit {
-				break
-			}
-			size += add
-		}
+		n := c.unitsThatFit(list)
 		if err := c.transact(gen, list[:n]); err != nil {
 			return gen, err
 		}
@@ -139,6 +140,22 @@ func (c *Conn) commit(gen uint32, list []unit) (uint32, error) {
 	}
 	return gen, nil
 }
+
+// unitsThatFit returns the number of units for the next transaction, which is at least 1.
+func (c *Conn) unitsThatFit(list []unit) (n int) {
+	for size := 0; n < len(list); n++ {
+		for _, m := range list[n] {
+			size += len(m.body) + unix.NLMSG_HDRLEN + 4
+		}
+		if n > 0 && size > c.limit {
+			break
+		}
+	}
+	return n
+}
+
+// anyGeneration lets a transaction succeed whatever other programs have changed.
+const anyGeneration = 0
 
 func (c *Conn) transact(gen uint32, list []unit) error {
 	edge := func(typ uint16, attrs ...[]byte) netlink.Message {

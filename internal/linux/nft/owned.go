@@ -19,7 +19,6 @@ func (c *Conn) CreateOwned(t Table) (*os.File, error) {
 	list := units(t, steps)
 	list[0][0] = newMessage(unix.NFT_MSG_NEWTABLE, unix.NLM_F_CREATE|unix.NLM_F_EXCL, t.Family,
 		text(unix.NFTA_TABLE_NAME, t.Name), num(unix.NFTA_TABLE_FLAGS, owned))
-	const anyGeneration = 0
 	if err := c.transact(anyGeneration, list); err != nil {
 		return nil, fmt.Errorf("cannot create table %s: %w", t.Name, err)
 	}

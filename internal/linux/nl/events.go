@@ -27,7 +27,7 @@ type Event struct {
 	ForeignTable bool
 	// Added is the permanent neighbour or FDB entry that has been added or replaced, or zero.
 	Added Neigh
-	// Name and Alias are those of the interface that changed.
+	// Name is that of the interface or table that changed, and Alias that of the interface.
 	Name, Alias string
 	// Index is the index of the interface that changed, or of the one with the changed address, route, setting,
 	// neighbour or FDB entry. It is 0 if there is none or if it is unknown. Master is its bridge, if known.
@@ -153,8 +153,9 @@ func (e *Events) Next(fn func(Event)) error {
 		typ, flags, body := binary.NativeEndian.Uint16(b[4:]), binary.NativeEndian.Uint16(b[6:]), b[unix.NLMSG_HDRLEN:length]
 		if e.nft {
 			const endOfTransaction = unix.NFNL_SUBSYS_NFTABLES<<8 | unix.NFT_MSG_NEWGEN
-			if isOurs := ourTable(body); isOurs || e.foreign && typ != endOfTransaction {
-				fn(Event{NSID: nsid, Table: isOurs, ForeignTable: !isOurs})
+			name := tableOf(body)
+			if isOurs := strings.HasPrefix(name, TablePrefix); isOurs || e.foreign && typ != endOfTransaction {
+				fn(Event{NSID: nsid, Table: isOurs, ForeignTable: !isOurs, Name: name})
 			}
 		} else if ev, ok := linkEvent(typ, flags, body); ok {
 			ev.NSID = nsid
@@ -179,16 +180,9 @@ func nsidOf(oob []byte) int {
 	return Here
 }
 
-// ourTable reports whether an nftables message is about one of our tables. The name of the table is the first
-// attribute after struct nfgenmsg.
-func ourTable(body []byte) (ours bool) {
-	if len(body) < 4 {
-		return false
-	}
-	EachAttr(body[4:], func(typ uint16, data []byte) {
-		ours = ours || typ == unix.NFTA_TABLE_NAME && strings.HasPrefix(string(data), TablePrefix)
-	})
-	return ours
+// tableOf returns the table of an nftables message. Its name is the first attribute after struct nfgenmsg.
+func tableOf(body []byte) string {
+	return unix.ByteSliceToString(Nested(body[min(sizeofNfgenmsg, len(body)):], unix.NFTA_TABLE_NAME))
 }
 
 // linkEvent returns false for events that do not concern us: neighbours that the kernel resolves or drops itself, and

@@ -25,7 +25,7 @@ func FuzzLinksAddressesAndRoutes(f *testing.F) {
 		if len(body) >= unix.SizeofRtMsg { // as its caller checks
 			parseRoute(body)
 		}
-		if ourTable(body) && !bytes.Contains(body, []byte(TablePrefix)) {
+		if !bytes.Contains(body, []byte(tableOf(body))) {
 			t.Error("a foreign table counts as ours")
 		}
 	})

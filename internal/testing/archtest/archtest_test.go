@@ -91,6 +91,7 @@ var networkUsers = map[string]string{
 	"ingress/tcpreset":            "finds the connections to a dead task",
 	"internal/linux/hostlinks":    "reads the roles of a host's interfaces",
 	"internal/linux/ipvs":         "wraps IPVS",
+	"internal/linux/ipset":        "reads ipsets",
 	"e2e/bench":                   "makes networks by hand to compare with",
 	"internal/linux/nl":           "wraps rtnetlink and conntrack",
 	"internal/linux/hostport":     "lists the sockets of a namespace, and changes nothing",
