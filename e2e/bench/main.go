@@ -42,6 +42,7 @@ var scenarios = []scenario{
 	{"growth", "how the cost of a change, a look and a node's share grows with the cluster", growth},
 	{"limits", "a change of an object at each limit of its entries, against one at a tenth of it", atLimits},
 	{"range", "10,001 UDP ports: the time until the last one answers, and the CPU time of a change", portRangeCosts},
+	{"bans", "a ban, a new port and a daemon at rest beside 100,000 bans, against 100", banCosts},
 	{"forming", "the CPU time to form a cluster, and for one more node, against the last release", forming},
 	{"sizes", "what three managers need for up to 1,000 nodes that are stand-ins, and 50,000 tasks", managersBySize},
 }
@@ -50,7 +51,7 @@ var scenarios = []scenario{
 var withoutLab = []string{
 	"homes", "idle-home", "everyday", "convergence", "deploy", "forming",
 	"encrypted", "containers", "mesh", "idle", "programming", "policies", "endpoints",
-	"floating", "swarm", "startup", "growth", "sizes", "flows", "remote", "limits", "range", "commands",
+	"floating", "swarm", "startup", "growth", "sizes", "flows", "remote", "limits", "range", "commands", "bans",
 }
 
 func main() {

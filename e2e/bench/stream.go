@@ -27,6 +27,7 @@ var helpers = map[string]func(ctx context.Context, args []string, out io.Writer)
 	"probe":    probeAll,
 	"names":    askForNames,
 	"datagram": awaitDatagram,
+	"reach":    awaitPortState,
 	"write":    writeLoad,
 
 	"crowd":   runCrowd,
