@@ -51,7 +51,7 @@ func vpnExample(t *testing.T, homes []lab.Home) {
 
 	s.run(0, `export DOCKER_HOST=unix:///run/swarmnet/docker.sock
 		docker service update -d --no-resolve-image --label-add team=it office_vpn
-		docker service inspect -f '{{.Spec.Labels}}' office_vpn`, "swarmnet.allow-to:none team:it")
+		docker service inspect -f '{{.Spec.Labels}}' office_vpn`, "swarmnet.allow-to:203.0.113.1", "team:it")
 
 	// A client that routes more into the tunnel does not reach the server's host.
 	s.start("n2", "whoami", "--port", "9090")

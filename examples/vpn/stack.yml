@@ -27,7 +27,9 @@ services:
       - {source: peers, target: /peers.conf}
     deploy:
       replicas: 1 # a client's session is in one task
-      labels: {swarmnet.allow-to: none} # keeps clients from the hosts, their LANs and the internet
+      # Keeps clients from the hosts, their LANs and the internet. No host has this address (RFC 5737). With `none`,
+      # clients that send all their DNS queries here would lose the names of the internet, too.
+      labels: {swarmnet.allow-to: 203.0.113.1}
 
   wiki:
     image: ${WEB_IMAGE:-localhost/whoami:1} # your application; the default exists only in a lab
