@@ -31,3 +31,13 @@ func (c *Conn) ForwardingRules(iif string) ([]Rule, error) {
 		return r.Protocol != RouteProtocol && r.Src != nil && seesInterface
 	})
 }
+
+// SelectiveRules returns the rules of other programs that select forwarded packets from an interface by that interface,
+// or by a range of source addresses. The rules may have further conditions.
+func (c *Conn) SelectiveRules(iif string) ([]Rule, error) {
+	return c.rules(func(r netlink.Rule) bool {
+		from, _ := fromIPNet(r.Src)
+		selects := r.IifName == iif || r.IifName == "" && from.Bits() > 0
+		return r.Protocol != RouteProtocol && r.OifName == "" && !r.Invert && selects
+	})
+}
