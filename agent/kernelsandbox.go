@@ -56,6 +56,9 @@ func (s kernelSandboxes) ArmKillSwitch(d overlay.Sandbox) (noBypass, hasDevice b
 	return killswitch.Arm(s.Path(d.Name), ours)
 }
 
+// RecordTunnel keeps a sandbox's DNS queries from bypassing a VPN tunnel that its workload has set up.
+func (s kernelSandboxes) RecordTunnel(d overlay.Sandbox) { killswitch.RecordTunnel(s.Path(d.Name), d) }
+
 // Sending reports whether a TCP socket of a sandbox has unacknowledged bytes, for the runners of stopped tasks. If the
 // sockets cannot be read, it reports false.
 func (s kernelSandboxes) Sending(name string) bool {

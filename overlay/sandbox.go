@@ -31,6 +31,16 @@ func (s Sandbox) OnlyReplies() bool {
 	return slices.ContainsFunc(s.Interfaces, func(i Interface) bool { return i.OnlyReplies })
 }
 
+// WayOut returns the interface with the sandbox's default routes, or zero.
+func (s Sandbox) WayOut() Interface {
+	for _, i := range s.Interfaces {
+		if len(i.DefaultVia) > 0 {
+			return i
+		}
+	}
+	return Interface{}
+}
+
 // Interface is an interface of a sandbox on one network.
 type Interface struct {
 	Name  string
@@ -62,3 +72,6 @@ type Interface struct {
 	// Moving is that of the model.Claim.
 	Moving bool
 }
+
+// InFabric reports whether the interface is a port of a bridge in the fabric, as on overlay and bridge networks.
+func (i Interface) InFabric() bool { return i.Parent == "" && i.Wish == nil }

@@ -133,6 +133,7 @@ func (n *sandboxNetwork) apply(ctx context.Context, want desiredNetwork) error {
 		n.restoreNamespace(ctx, want.sandbox.Name)
 	} else {
 		n.announceOnLAN(want.sandbox)
+		n.recordTunnel(want.sandbox)
 	}
 	isNewVersion := n.applied.version != want.version
 	fullCheck, postponed := n.decideFullCheck(intact, isNewVersion)

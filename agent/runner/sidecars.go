@@ -47,6 +47,9 @@ type killSwitch interface {
 	// ArmKillSwitch arms the kill switch if a tunnel has the default route. noBypass means that none of our interfaces
 	// has a route to the Internet. hasDevice means that the workload has brought up a device of its own.
 	ArmKillSwitch(overlay.Sandbox) (noBypass, hasDevice bool, err error)
+	// RecordTunnel only keeps DNS queries from bypassing such a tunnel. It changes no route, so that a VPN client can
+	// connect again.
+	RecordTunnel(overlay.Sandbox)
 }
 
 // stageOf returns the stage of a task, from the observation (in) and the decision (out) of its current step. It trusts
@@ -170,6 +173,14 @@ func (n *sandboxNetwork) armLateKillSwitch(s overlay.Sandbox) error {
 	}
 	_, _, err := kernel.ArmKillSwitch(s)
 	return err
+}
+
+// recordTunnel looks for a tunnel that the resolver may not see, because it goes down again before the next query. Each
+// pass does so, because a workload's own routes cause no events. Only an Administered sandbox can have one.
+func (n *sandboxNetwork) recordTunnel(s overlay.Sandbox) {
+	if kernel, ok := n.cfg.Sandboxes.(killSwitch); ok && s.Administered {
+		kernel.RecordTunnel(s)
+	}
 }
 
 // awaitsSidecars reports whether a task must not be stopped yet, because one of its sidecars still runs. The task must

@@ -1,5 +1,6 @@
 // Package killswitch keeps the traffic of sidecars in the tunnel of their owner. A tunnel's routes vanish with its process,
-// sooner than a daemon could stop the sidecars, and the default route of the sandbox would then take over.
+// sooner than a daemon could stop the sidecars, and the default route of the sandbox would then take over. The package
+// also tells the resolver which sandboxes have a tunnel, with or without sidecars.
 package killswitch
 
 import (
