@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"os"
 	"regexp"
+	"slices"
 
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
@@ -17,6 +18,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/linux/netns"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/overlay/changes"
 	"github.com/swarmnet/swarmnet/overlay/dns"
 	"github.com/swarmnet/swarmnet/overlay/dns/dnsnames"
@@ -31,13 +33,15 @@ type dnsResolver struct {
 	book dns.Book
 	cfg  Config
 	path func(name string) string // path of a sandbox's network namespace
+
+	hostRules *firewallkernel.Confinement
 }
 
 func newResolver(cfg Config, path func(string) string, onLookup func(sandbox, name string, resolved bool)) *dnsResolver {
-	r := &dnsResolver{cfg: cfg, path: path}
+	r := &dnsResolver{cfg: cfg, path: path, hostRules: firewallkernel.NewConfinement(overlaykernel.HostLink)}
 	r.srv = dns.NewServer(dns.Config{
 		Upstreams: r.upstreams, IsHostAddr: new(hostlinks.OwnAddrs).Contains, Looked: onLookup, Logger: cfg.Logger,
-		IsConfined: firewallkernel.NewConfinement(overlaykernel.HostLink).Has, BehindStub: resolvedUpstreams,
+		BehindStub: resolvedUpstreams,
 	})
 	return r
 }
@@ -96,7 +100,7 @@ func (r *dnsResolver) ForgetNames() { r.book = dns.Book{} }
 
 func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 	client := dns.Client{ID: string(t.ID), UDP: socks.UDP, TCP: socks.TCP, Upstreams: atPort53(dnsOf(t).Servers)}
-	client.Networks, client.Internal = t.Lookup, t.Internal() // Lookup has its networks, in the order of lookups
+	client.Networks = t.Lookup // Lookup has its networks, in the order of lookups
 	client.Links = t.Stack.Links
 	client.Deployment = dnsnames.Deployment(t.Spec.Labels)
 	resolvConf := dns.ResolvConf(dnsOf(t), r.hostFile())
@@ -105,12 +109,8 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 		// The check may connect to its own service's name, which must resolve although no task is healthy yet.
 		client.Checked = t.ID
 	}
-	client.OnlyTask, client.Bridged = onlyTask(t), bridgedOf(t)
+	client.OnlyTask, client.Egress = onlyTask(t), r.egressOf(t)
 	path := r.path(t.Sandbox.Name)
-	if !t.Standalone() && t.Spec.AdministersNetwork() {
-		// If the task runs a VPN whose kill switch is armed, its queries must not bypass the tunnel.
-		client.Confined = func() bool { return killswitch.Armed(path) }
-	}
 	var dialer net.Dialer
 	var engineResolver string
 	if a := t.Stack.Adoption; a != nil && a.Resolver {
@@ -133,15 +133,43 @@ func (r *dnsResolver) Attach(t desired.Task, socks *executor.Sockets) error {
 }
 
 func (r *dnsResolver) Reconfigure(t desired.Task) {
-	r.srv.Reconfigure(string(t.ID), t.Lookup, t.Internal())
+	r.srv.Reconfigure(string(t.ID), t.Lookup, r.egressOf(t))
 	r.srv.SetOnlyTask(string(t.ID), onlyTask(t))
-	r.srv.SetBridged(string(t.ID), bridgedOf(t))
 }
 
-func bridgedOf(t desired.Task) dns.Bridged {
-	b := dns.Bridged{HasPolicy: len(t.Sandbox.AllowTo) > 0}
-	b.IPv4, b.IPv6 = t.BridgedAddrs()
-	return b
+// egressOf describes the way out of a task's sandbox.
+func (r *dnsResolver) egressOf(t desired.Task) dns.Egress {
+	sandbox, path := t.Sandbox, r.path(t.Sandbox.Name)
+	out := sandbox.WayOut()
+	sources := sourcesAtHost(out)
+	return dns.Egress{
+		Closed: t.Internal() || slices.Contains(sandbox.AllowTo, model.NoDestination),
+		Confined: func() bool {
+			return killswitch.Confined(path, sandbox) || slices.ContainsFunc(sources, r.hostRules.Has)
+		},
+		Direct: out.InFabric() && out.VNI.Local() && len(sandbox.AllowTo) == 0, // a policy need not list name servers
+		IPv4:   slices.ContainsFunc(out.DefaultVia, netip.Addr.Is4),
+		IPv6:   slices.ContainsFunc(out.DefaultVia, netip.Addr.Is6),
+	}
+}
+
+// sourcesAtHost returns the addresses with which the host's rules see the packets that take an interface's default
+// routes. Only bridge networks keep their own.
+func sourcesAtHost(i overlay.Interface) (out []netip.Addr) {
+	if !i.InFabric() {
+		return nil
+	}
+	addrs := i.Addrs
+	if !i.VNI.Local() {
+		uplink := overlaykernel.DefaultUplink()
+		addrs = []netip.Prefix{uplink.Fabric4, uplink.Fabric6}
+	}
+	for _, p := range addrs {
+		if slices.ContainsFunc(i.DefaultVia, func(gateway netip.Addr) bool { return gateway.Is4() == p.Addr().Is4() }) {
+			out = append(out, p.Addr())
+		}
+	}
+	return out
 }
 
 // onlyTask returns the task's id if its service's names must resolve to the task's own addresses, and not to a virtual

@@ -3,7 +3,7 @@ package runner
 import (
 	"context"
 	"errors"
-	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
@@ -11,6 +11,7 @@ import (
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay"
 	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
@@ -106,24 +107,17 @@ type resolverLink struct {
 // resolverSettings are the parts of a desired.Task whose change the resolver must be told.
 type resolverSettings struct {
 	networks     []model.NetworkID // in the order in which names are resolved
-	internal     bool              // none of these has a gateway
 	isItsService bool              // its service's names resolve to its own addresses, as in Compose
-	// These two decide whether its queries to the host's name servers leave with its own address.
-	bridged   [2]netip.Addr
-	hasPolicy bool
+	sandbox      overlay.Sandbox   // its way out decides who forwards its queries
 }
 
 func resolverSettingsOf(t desired.Task) resolverSettings {
-	v4, v6 := t.BridgedAddrs()
-	return resolverSettings{
-		networks: t.Lookup, internal: t.Internal(), isItsService: t.IsItsService,
-		bridged: [2]netip.Addr{v4, v6}, hasPolicy: len(t.Sandbox.AllowTo) > 0,
-	}
+	return resolverSettings{networks: t.Lookup, isItsService: t.IsItsService, sandbox: t.Sandbox}
 }
 
 func (s resolverSettings) equal(o resolverSettings) bool {
-	return slices.Equal(s.networks, o.networks) && s.internal == o.internal && s.isItsService == o.isItsService &&
-		s.bridged == o.bridged && s.hasPolicy == o.hasPolicy
+	return slices.Equal(s.networks, o.networks) && s.isItsService == o.isItsService &&
+		reflect.DeepEqual(s.sandbox, o.sandbox)
 }
 
 // attachResolver passes the sockets in the task's sandbox to the resolver. Later calls update the resolver's

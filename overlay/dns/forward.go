@@ -6,6 +6,8 @@ import (
 	"time"
 
 	mdns "github.com/miekg/dns"
+
+	"github.com/swarmnet/swarmnet/model"
 )
 
 const queryTimeout = 4500 * time.Millisecond // for all upstreams together, because resolvers give up after 5 s
@@ -35,19 +37,22 @@ func (c *sandbox) forward(ctx context.Context, q *mdns.Msg) *mdns.Msg {
 // askUpstreams returns the response of the sandbox's upstreams, or nil. A sandbox without a way out gets NXDOMAIN,
 // because musl repeats its query after any other error until its timeout.
 func (c *sandbox) askUpstreams(ctx context.Context, q *mdns.Msg) *mdns.Msg {
-	switch {
-	case c.own != nil:
+	if c.own != nil {
 		return c.own.ask(ctx, c.background, q, c.Upstreams)
-	case c.attached.Load().internal:
+	}
+	egress := c.attached.Load().egress
+	if egress.Closed {
 		return newReply(q, mdns.RcodeNameError)
-	case c.Confined != nil && c.Confined():
-		return c.fromInside.ask(ctx, c.background, q, c.srv.cfg.Upstreams())
 	}
-	upstreams := c.srv.cfg.Upstreams()
-	if overBridge, asksItself := c.upstreamsOverBridge(upstreams); asksItself {
-		return c.fromInside.ask(ctx, c.background, q, overBridge)
+	servers, fromInside := c.srv.chooseUpstreams(egress)
+	if !fromInside {
+		return c.srv.host.ask(ctx, c.background, q, servers)
 	}
-	return c.srv.host.ask(ctx, c.background, q, upstreams)
+	if len(servers) == 0 && !c.warned.Swap(true) {
+		c.srv.cfg.Logger.Warn("dns: a container behind a VPN or a kill switch reaches none of the host's name servers: "+
+			"give it --dns", "sandbox", model.ShortID(c.ID))
+	}
+	return c.fromInside.ask(ctx, c.background, q, servers)
 }
 
 // background runs a function that may outlast its query, but not the sandbox.

@@ -41,24 +41,23 @@ type sandbox struct {
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup
 
-	fromInside     *forwarder // for the host's name servers: see Client.Confined and Client.Bridged
-	bridged        atomic.Pointer[Bridged]
+	fromInside     *forwarder  // for the host's name servers: see chooseUpstreams
+	warned         atomic.Bool // the log says that it reaches none of them
 	retries        retries
 	lastUnresolved atomic.Value // a string: the name of the last failed lookup
 }
 
 type attachedNetworks struct {
 	networks []model.NetworkID
-	internal bool
+	egress   Egress
 }
 
 func newSandbox(s *Server, sb Client) *sandbox {
 	c := &sandbox{Client: sb, srv: s, inFlight: make(chan struct{}, maxForwarded)}
 	c.conns = make(chan struct{}, maxConns)
-	c.attached.Store(&attachedNetworks{networks: sb.Networks, internal: sb.Internal})
+	c.attached.Store(&attachedNetworks{networks: sb.Networks, egress: sb.Egress})
 	c.onlyTask.Store(new(sb.OnlyTask))
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
-	c.bridged.Store(new(sb.Bridged))
 	c.fromInside = newForwarder(sb.Dial, s.cfg.Clock, 256)
 	if len(sb.Upstreams) > 0 {
 		dial := sb.Dial

@@ -25,9 +25,7 @@ type Config struct {
 	Logger    *slog.Logger
 	// IsHostAddr reports whether the host has an address. It may be nil, and need not know the loopback addresses.
 	IsHostAddr func(netip.Addr) bool
-	// IsConfined reports whether the host drops or diverts what an address on a bridge network sends to the internet, as
-	// a VPN's kill switch does. BehindStub returns the servers in ResolvedFile. Both may be nil.
-	IsConfined func(netip.Addr) bool
+	// BehindStub returns the servers in ResolvedFile. It may be nil.
 	BehindStub func() []netip.AddrPort
 	// Looked is called after each lookup of a name that is not the cluster's. It may be nil, and must not block.
 	Looked func(sandbox, name string, resolved bool)
@@ -49,13 +47,8 @@ type Client struct {
 	Search []string
 	// Appended are the domains that the sandbox's programs append to a name without records. See AppendedDomains.
 	Appended []string
-	// Internal means that no network of the sandbox has a gateway. Its queries are not forwarded to the host's name
-	// servers.
-	Internal bool
-	// Confined reports whether the host's name servers must be reached by Dial, too. It may be nil.
-	Confined func() bool
-	// Bridged has the routes over which the host's name servers are reached by Dial. See Server.SetBridged.
-	Bridged Bridged
+	// Egress decides who asks the host's name servers. From inside, they are reached by Dial, too.
+	Egress Egress
 	// Uncached means that the responses of Upstreams are not cached.
 	Uncached bool
 	// Checked is the task of the sandbox, if a command checks its health. See Records.Own.
@@ -108,9 +101,6 @@ func NewServer(cfg Config) *Server {
 	if cfg.IsHostAddr == nil {
 		cfg.IsHostAddr = func(netip.Addr) bool { return false }
 	}
-	if cfg.IsConfined == nil {
-		cfg.IsConfined = func(netip.Addr) bool { return false }
-	}
 	if cfg.BehindStub == nil {
 		cfg.BehindStub = func() []netip.AddrPort { return nil }
 	}
@@ -145,12 +135,13 @@ func (s *Server) Attach(sb Client) error {
 	return nil
 }
 
-// Reconfigure changes the networks of an attached sandbox. If the sandbox is not attached, it does nothing.
-func (s *Server) Reconfigure(id string, networks []model.NetworkID, internal bool) {
+// Reconfigure changes the networks and the egress of an attached sandbox. If the sandbox is not attached, it does
+// nothing.
+func (s *Server) Reconfigure(id string, networks []model.NetworkID, egress Egress) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if c := s.sandboxes[id]; c != nil {
-		c.attached.Store(&attachedNetworks{networks: networks, internal: internal})
+		c.attached.Store(&attachedNetworks{networks: networks, egress: egress})
 	}
 }
 

@@ -314,7 +314,7 @@ func TestNameErrorIsPassedOnWithItsSOA(t *testing.T) {
 
 func TestInternalSandboxes(t *testing.T) {
 	host, inside := newUpstream(t, positive("192.0.2.1")), newUpstream(t, positive("10.0.1.99"))
-	c := serve(t, Client{Internal: true}, host)
+	c := serve(t, Client{Egress: Egress{Closed: true}}, host)
 	if got := c.ask("example.com", mdns.TypeA); got != "NXDOMAIN" || host.asked.Load() != 0 {
 		t.Errorf("got %q, and the host's upstream was asked %d times", got, host.asked.Load())
 	}
@@ -322,14 +322,14 @@ func TestInternalSandboxes(t *testing.T) {
 		t.Errorf("a name of the cluster is %q", got)
 	}
 	dialled := atomic.Int64{}
-	own := attach(t, c.srv, Client{ID: "own", Internal: true, Upstreams: []netip.AddrPort{inside.addr}, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
+	own := attach(t, c.srv, Client{ID: "own", Egress: Egress{Closed: true}, Upstreams: []netip.AddrPort{inside.addr}, Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 		dialled.Add(1)
 		return (&net.Dialer{}).DialContext(ctx, network, addr)
 	}})
 	if got := own.ask("example.com", mdns.TypeA); got != "NOERROR 10.0.1.99" || dialled.Load() != 1 {
 		t.Errorf("with a server of its own: %q after %d dials", got, dialled.Load())
 	}
-	c.srv.Reconfigure("task", []model.NetworkID{}, false) // connected to a network with a gateway, and no longer to app
+	c.srv.Reconfigure("task", []model.NetworkID{}, Egress{}) // connected to a network with a gateway, and no longer to app
 	if got := c.ask("example.com", mdns.TypeA); got != "NOERROR 192.0.2.1" {
 		t.Errorf("after a connect: %q", got)
 	}
@@ -392,7 +392,7 @@ func TestTooManyQueriesAreRefused(t *testing.T) {
 // If a sandbox is detached, its queries in flight end. Detach does not wait for the upstreams.
 func TestDetachEndsTheSandbox(t *testing.T) {
 	asked, ended := make(chan struct{}, 1), make(chan error, 1)
-	c := serve(t, Client{Internal: true, Upstreams: []netip.AddrPort{netip.MustParseAddrPort("192.0.2.53:53")}, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
+	c := serve(t, Client{Egress: Egress{Closed: true}, Upstreams: []netip.AddrPort{netip.MustParseAddrPort("192.0.2.53:53")}, Dial: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		asked <- struct{}{}
 		<-ctx.Done()
 		ended <- ctx.Err()

@@ -46,7 +46,7 @@ func TestAliasHidesOnlyTheAddressesOfItsDomain(t *testing.T) {
 func TestUpstreamCannotDenyANameOfTheCluster(t *testing.T) {
 	for _, internal := range []bool{false, true} {
 		up := newUpstream(t, rcode(mdns.RcodeNameError))
-		c := serve(t, Client{Internal: internal}, up)
+		c := serve(t, Client{Egress: Egress{Closed: internal}}, up)
 		for name, want := range map[string]string{
 			"shop.example": "NOERROR", "tasks.web": "NOERROR", "web.app": "NOERROR", "other.example": "NXDOMAIN",
 		} {

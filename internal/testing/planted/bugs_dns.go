@@ -4,8 +4,8 @@ package main
 func dnsBugs() []Bug {
 	return []Bug{{
 		Name: "dns-internal-asks-outside", File: "overlay/dns/forward.go",
-		Old:  "	case c.attached.Load().internal:",
-		New:  "	case false:",
+		Old:  "	if egress.Closed {",
+		New:  "	if false {",
 		Test: Test{"overlay/dns", "TestInternalSandboxes"},
 		Why:  "A sandbox on internal networks only tells the world what it looks for.",
 	}, {
