@@ -310,6 +310,7 @@ func TestE2EAllowToNoneGetsNoOutsideNames(t *testing.T) {
 				l.t.Errorf("%s has lost the names of its network: %+v", task, got)
 			}
 		}
+		l.sh("n1", "swarmnet trace closed.1 "+l.newName()+":443 2>&1 || true", "its egress policy is `none`")
 		cached := l.newName()
 		l.names("listed.1", cached, l.byHost)
 		if got := l.resolve("closed.1", cached, "--tcp"); got.Rcode != "NXDOMAIN" {

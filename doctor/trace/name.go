@@ -128,7 +128,10 @@ func (t *tracer) unknown(name string, err error) string {
 		return "the default network bridge resolves no names: use addresses, or a network of your own"
 	}
 	outside := "the upstream DNS servers do not know it either"
-	if err != nil && !errors.Is(err, ErrNoName) {
+	switch owner := t.set.Services[t.set.Tasks[t.stack].Service].Spec; {
+	case slices.Contains(owner.AllowTo, model.NoDestination):
+		outside = "service " + owner.Name + " resolves no outside names, because its egress policy is `none`"
+	case err != nil && !errors.Is(err, ErrNoName):
 		outside = "the upstream DNS lookup fails: " + err.Error()
 	}
 	why := fmt.Sprintf("no service, task or container on network %s has that name, and %s", on, outside)

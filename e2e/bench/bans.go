@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	swarmlab "github.com/swarmnet/swarmnet/internal/lab"
+	labs "github.com/swarmnet/swarmnet/internal/lab"
 )
 
 // banList has the commands of a firewall with a list of bans. fill reads the list's addresses, and the others take $1.
@@ -44,15 +44,15 @@ func banLists() []banList {
 func banCosts(ctx context.Context, _ *lab, out io.Writer) error {
 	sizes := []int{100, 100_000}
 	for _, list := range banLists() {
-		var labs errgroup.Group
+		var both errgroup.Group
 		rows := make([][]row, len(sizes))
 		for i, size := range sizes {
-			labs.Go(func() (err error) {
+			both.Go(func() (err error) {
 				rows[i], err = measureBans(ctx, list, size)
 				return err
 			})
 		}
-		if err := labs.Wait(); err != nil {
+		if err := both.Wait(); err != nil {
 			return fmt.Errorf("%s: %w", list.name, err)
 		}
 		for i, size := range sizes {
@@ -101,7 +101,7 @@ func measureBans(ctx context.Context, list banList, size int) ([]row, error) {
 	b.idle = (cpuOfAll(b.pids) - before) / idleTime.Seconds()
 
 	const rounds = 5
-	client := swarmlab.Addr(swarmlab.Outside).String()
+	client := labs.Addr(labs.Outside).String()
 	var banCPU, banTime, ruleTime, portCPU, portTime, ignored sample
 	for i := range rounds {
 		port := strconv.Itoa(9000 + i)
