@@ -12,7 +12,7 @@ import (
 const ClosedPortCheck = "closed-port"
 
 // ClosedPorts reports the published ports that the host's firewall closes although nobody seems to have meant that. Of
-// the facts, it needs Published, Incoming, DefaultLink, LinkOfAddr and those about the gate.
+// the facts, it needs Published, Incoming, HostLink, DefaultLink, LinkOfAddr and those about the gate.
 func ClosedPorts(f Facts) []Finding {
 	if f.GateErr != nil {
 		return one(ClosedPortCheck, Wrong, f.GateErr.Error()+"; so they keep the former rules, or are closed",
@@ -51,36 +51,53 @@ func unrepeatedRules(f Facts) (out []Finding) {
 
 // forgottenPorts notes the ports that a general rule or policy closes. Ports with the same cause share a finding.
 func forgottenPorts(f Facts) (out []Finding) {
+	closures := map[firewall.Published]firewall.Closure{}
+	openTo := map[string][]string{} // by port, for both families
+	for _, p := range f.reachablePorts() {
+		if c, isClosed := f.Firewalls(f.linkOf(p)).Forgotten(p); isClosed {
+			closures[p] = c
+			openTo[p.String()] = append(openTo[p.String()], c.OpenTo...)
+		}
+	}
 	type cause struct {
-		rule      string
-		chain     firewall.Chain
+		firewall.Closure
 		published []firewall.Published
 	}
 	var causes []cause
-	for _, p := range f.reachablePorts() {
-		rule, chain := f.Firewalls(f.linkOf(p)).Forgotten(p)
-		if rule == "" {
+	for _, p := range f.Published {
+		closure, isClosed := closures[p]
+		if !isClosed {
 			continue
 		}
-		// One command of ufw opens both families.
-		isSame := func(c cause) bool {
-			return c.rule == rule || c.chain.Maker() == firewall.UFW && chain.Maker() == firewall.UFW
-		}
-		i := slices.IndexFunc(causes, isSame)
+		closure.OpenTo = slices.Compact(slices.Sorted(slices.Values(openTo[p.String()])))
+		i := slices.IndexFunc(causes, func(c cause) bool { return isSameClosure(c.Closure, closure) })
 		if i < 0 {
-			i, causes = len(causes), append(causes, cause{rule: rule, chain: chain})
+			i, causes = len(causes), append(causes, cause{Closure: closure})
 		}
 		causes[i].published = append(causes[i].published, p)
 	}
 	for _, c := range causes {
-		var ports []firewall.Port
-		for _, p := range sortedPorts(c.published) {
-			ports = append(ports, firewall.Port{Number: p.Number, Protocol: p.Protocol})
-		}
-		out = append(out, Finding{ClosedPortCheck, Note, portNames(c.published) + ": closed to other machines by " + c.rule,
-			"to admit them, run " + c.chain.LetIn(slices.Compact(ports))})
+		out = append(out, closureNote(c.Closure, c.published))
 	}
 	return out
+}
+
+func isSameClosure(a, b firewall.Closure) bool {
+	areOfUFW := a.Chain.Maker() == firewall.UFW && b.Chain.Maker() == firewall.UFW // one command opens both families
+	return (a.Rule == b.Rule || areOfUFW) && slices.Equal(a.OpenTo, b.OpenTo)
+}
+
+func closureNote(c firewall.Closure, published []firewall.Published) Finding {
+	var ports []firewall.Port
+	for _, p := range sortedPorts(published) {
+		ports = append(ports, firewall.Port{Number: p.Number, Protocol: p.Protocol})
+	}
+	found, cure := "closed to other machines by "+c.Rule, "to admit them, run "+c.Chain.LetIn(slices.Compact(ports))
+	if len(c.OpenTo) > 0 {
+		found = "open only to " + some(c.OpenTo) + ", and " + found
+		cure += ". If that is not wanted, a rule that names the port and its clients clears this note"
+	}
+	return Finding{ClosedPortCheck, Note, portNames(published) + ": " + found, cure}
 }
 
 func sortedPorts(ports []firewall.Published) []firewall.Published {

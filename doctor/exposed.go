@@ -9,7 +9,8 @@ import (
 
 // Firewalls returns the host's chains, for clients on an interface.
 func (f Facts) Firewalls(outside string) firewall.Host {
-	h := firewall.Host{Arriving: f.Arriving, Forwarding: f.Forwarding, Outside: outside, Link: f.HostLink}
+	h := firewall.Host{Arriving: f.Arriving, Forwarding: f.Forwarding, Outside: outside, Link: f.HostLink,
+		LinkOfAddr: f.LinkOfAddr}
 	if !f.FirewallOff {
 		h.Incoming = f.Incoming
 	}
@@ -45,7 +46,7 @@ func exposedPorts(f Facts) (out []Finding) {
 		if p.Private && !f.hasOutside(p.HostIP) {
 			continue // see privatePorts
 		}
-		if rule, _ := host.Forgotten(p); rule != "" {
+		if _, isClosed := f.Firewalls(f.linkOf(p)).Forgotten(p); isClosed {
 			continue // see ClosedPorts
 		}
 		if rule := host.Restriction(p); rule != "" {

@@ -7,6 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet/ingress/firewall"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/model"
+	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
 )
 
 // ObservePorts returns the facts that doctor.ClosedPorts needs about ports, which need not be published yet. It takes a
@@ -20,12 +21,12 @@ func ObservePorts(incoming []firewall.Chain, ports []model.PortSpec) (f doctor.F
 		return f
 	}
 	defer host.Close()
-	f.Incoming = incoming
+	f.Incoming, f.HostLink = incoming, overlaykernel.HostLink
 	f.DefaultLink, _ = defaultLink(host)
 	f.LinkOfAddr = linksOfAddrs(host)
 	add := func(p model.PortSpec, at netip.Addr) {
 		f.Published = append(f.Published, firewall.Published{Protocol: p.Protocol.String(), Number: p.Published, HostIP: at,
-			To: netip.AddrPortFrom(fabricAddr(p.HostIP.Is6()), p.Published)})
+			Private: p.IsPrivate(), To: netip.AddrPortFrom(fabricAddr(p.HostIP.Is6()), p.Published)})
 	}
 	for _, p := range ports {
 		switch {

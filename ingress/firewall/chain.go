@@ -26,6 +26,8 @@ type Rule struct {
 	// IIF and OIF are interface names, or prefixes that end in "*". An empty string matches any interface, and a
 	// leading "!" negates.
 	IIF, OIF string
+	// ByLinkIndex is set for a condition on the input interface by its index, which IIF cannot describe. It implies Partly.
+	ByLinkIndex bool
 	// Proto is the protocol number. Ports are the first and last destination port. The zero value matches any.
 	Proto byte
 	Ports [2]uint16
@@ -87,6 +89,8 @@ type Packet struct {
 	// OriginalPort is the destination port before NAT. It and the addresses are zero if they are unknown.
 	OriginalPort        uint16
 	Source, Destination netip.Addr
+	// StrangerBits is 32 or 128 if the packet comes from an address of that length which no rule or set contains.
+	StrangerBits int
 }
 
 // outcome is the result of a chain for a packet.
@@ -173,8 +177,12 @@ func (r Rule) matches(p Packet) (may, sure bool) {
 	case excludes(r.Source, p.Source) || excludes(r.Destination, p.Destination):
 		return false, false
 	}
+	further := r.holdsForStranger(p)
+	if further == Fails {
+		return false, false
+	}
 	anyPort := r.Ports == [2]uint16{} && r.Multiport[0] == [2]uint16{}
-	return true, !r.Partly && (r.Proto == 0 || p.Proto != 0) && (anyPort || p.Port != 0)
+	return true, (!r.Partly || further == Holds) && (r.Proto == 0 || p.Proto != 0) && (anyPort || p.Port != 0)
 }
 
 // outside reports whether a port is known, and in none of a rule's ranges. If the first is zero, any port matches.

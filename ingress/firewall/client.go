@@ -105,6 +105,20 @@ func (c Chain) resolvedFor(p Packet) Chain {
 	return out
 }
 
+// holdsForStranger decides the conditions that make a rule Partly, if the packet is a stranger's.
+func (r Rule) holdsForStranger(p Packet) Remainder {
+	isForListed := r.Source.Bits() > 0 || r.SourceSet != "" && !r.SourceNegated
+	switch {
+	case p.StrangerBits == 0:
+		return Undecided
+	case isForListed, r.AddrBits != 0 && r.AddrBits != p.StrangerBits:
+		return Fails
+	case r.Destination.IsValid() && !p.Destination.IsValid():
+		return Undecided
+	}
+	return r.Remainder
+}
+
 // addressesMatch decides the conditions on addresses that Rule.matches leaves open.
 func (c Chain) addressesMatch(r Rule, p Packet) Remainder {
 	hasSource := func(q netip.Prefix) bool { return q.Contains(p.Source) }

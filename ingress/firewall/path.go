@@ -31,6 +31,7 @@ func (c Chain) steps(p Packet, chain string, rules []Rule, jump step) (out []ste
 		if !may || r.Action == Other {
 			continue
 		}
+		r.Multiport = rangeWith(p.Port, r.Multiport)
 		s := step{jump.name, r.Action, append(slices.Clip(jump.rules), r), jump.final && sure}
 		if !ofSet {
 			s.name = c.Qualify(fmt.Sprintf("rule %d of chain %s", i+1, chain))
@@ -48,6 +49,16 @@ func (c Chain) steps(p Packet, chain string, rules []Rule, jump step) (out []ste
 		}
 	}
 	return out
+}
+
+// rangeWith returns only the range that contains a port, because the others do not tell whether a rule names it.
+func rangeWith(port uint16, ranges [15][2]uint16) [15][2]uint16 {
+	for _, r := range ranges {
+		if port != 0 && r[0] <= port && port <= r[1] {
+			return [15][2]uint16{r}
+		}
+	}
+	return ranges
 }
 
 // firstDrop returns the name of the first step that drops packets and meets a condition, or "".
@@ -95,11 +106,6 @@ func (s step) opensPort() bool {
 // isBan reports whether the rule drops some clients only, or ends a list of such rules.
 func (s step) isBan() bool {
 	return s.action == Return || s.action == Drop && s.has(func(r Rule) bool { return r.BySource && !r.SourceNegated })
-}
-
-// admitsRange reports whether the rule accepts clients by their address, and more than a single one.
-func (s step) admitsRange() bool {
-	return s.action == Accept && s.has(func(r Rule) bool { return r.BySource && !r.Source.IsSingleIP() })
 }
 
 // restricts reports whether a drop is aimed at a port, or at the clients on an interface other than some banned ones.

@@ -3,6 +3,7 @@ package firewall
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 )
@@ -29,6 +30,14 @@ type Host struct {
 	Arriving, Incoming, Forwarding []Chain
 	// Outside is the interface of the clients, and Link that to the fabric.
 	Outside, Link string
+	// LinkOfAddr has the interface of each of the host's addresses. It may be nil.
+	LinkOfAddr map[netip.Addr]string
+}
+
+// otherLinks returns the interfaces besides Outside on which other machines may reach the host.
+func (h Host) otherLinks() []string {
+	links := slices.Compact(slices.Sorted(maps.Values(h.LinkOfAddr)))
+	return slices.DeleteFunc(links, func(link string) bool { return link == h.Outside || link == h.Link || link == "lo" })
 }
 
 func (h Host) packets(p Published) (arriving, forwarded Packet) {
@@ -67,28 +76,6 @@ func (h Host) Restriction(p Published) string {
 	return cmp.Or(
 		firstDrop(p.taken(h.Incoming, arriving), func(s step) bool { return s.final || s.namesPort() }),
 		firstDrop(h.effective(p), func(s step) bool { return s.restricts() && (s.inUserChain() || s.namesInterface()) }))
-}
-
-// Forgotten returns the rule or policy for incoming traffic that closes a port, and its chain, if no rule seems to be
-// meant for the port: none names it, or admits a range of clients. A rule for the other address family counts, too,
-// because a client seldom has an address of each.
-func (h Host) Forgotten(p Published) (rule string, in Chain) {
-	arriving, _ := h.packets(p)
-	isMeant := func(s step) bool { return s.namesPort() && !s.isBan() || s.admitsRange() }
-	for _, c := range p.filtering(h.Incoming) {
-		taken, _ := c.path(arriving)
-		last := taken[len(taken)-1]
-		for _, twin := range h.Incoming {
-			if twin.Table == c.Table && twin.Name == c.Name && twin.Family != c.Family {
-				ofTwin, _ := twin.path(arriving)
-				taken = append(taken, ofTwin...)
-			}
-		}
-		if last.action == Drop && !slices.ContainsFunc(taken, isMeant) {
-			return last.name, c
-		}
-	}
-	return "", Chain{}
 }
 
 // Bypass is a rule for forwarded packets that seems to protect a published port, but cannot match its packets.

@@ -99,6 +99,7 @@ func read(exprs []expr.Any) firewall.Rule {
 					r.Target = "vmap"
 				}
 			}
+			r.ByLinkIndex = r.ByLinkIndex || in == iifIndex
 			r.Partly, in = true, unknown
 		default:
 			r.Partly, in = true, unknown
@@ -138,6 +139,7 @@ func condition(r *firewall.Rule, in loaded, maskBytes []byte, e *expr.Cmp) bool 
 			r.IIF = "lo"
 			return true
 		}
+		r.ByLinkIndex = true
 	case protocol:
 		if e.Op == expr.CmpOpEq && len(e.Data) > 0 {
 			r.Proto = e.Data[0]

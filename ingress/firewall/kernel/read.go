@@ -248,10 +248,11 @@ func (b base) withoutSets(exprs []expr.Any, copies int) (out [][]expr.Any, err e
 }
 
 // comparisons returns an expression for each element of a set of numbers. In a set with intervals, an interval begins
-// with an element and ends before the next one, which has IntervalEnd. In a verdict map, the element's verdict
-// follows the expression.
+// with an element and ends before the next one, which has IntervalEnd. One that includes the highest number has no
+// end. In a verdict map, the element's verdict follows the expression.
 func comparisons(elems []nftables.SetElement) (out [][]expr.Any) {
 	sortElements(elems)
+	hasIntervals := slices.ContainsFunc(elems, func(e nftables.SetElement) bool { return e.IntervalEnd })
 	for i, e := range elems {
 		switch {
 		case e.IntervalEnd:
@@ -259,6 +260,8 @@ func comparisons(elems []nftables.SetElement) (out [][]expr.Any) {
 		case i+1 < len(elems) && elems[i+1].IntervalEnd && len(e.Key) == 2 && len(elems[i+1].Key) == 2:
 			last := binary.BigEndian.AppendUint16(nil, binary.BigEndian.Uint16(elems[i+1].Key)-1)
 			out = append(out, []expr.Any{&expr.Range{Op: expr.CmpOpEq, FromData: e.Key, ToData: last}})
+		case i+1 == len(elems) && hasIntervals && len(e.Key) == 2:
+			out = append(out, []expr.Any{&expr.Range{Op: expr.CmpOpEq, FromData: e.Key, ToData: []byte{0xff, 0xff}}})
 		default:
 			out = append(out, []expr.Any{&expr.Cmp{Op: expr.CmpOpEq, Data: e.Key}})
 		}
