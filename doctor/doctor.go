@@ -70,6 +70,8 @@ type Facts struct {
 	Forwarding, Incoming, Outgoing []firewall.Chain
 	// Arriving are their chains at the hook prerouting.
 	Arriving []firewall.Chain
+	// Translating and TranslatingOwn are their NAT chains at prerouting and at output.
+	Translating, TranslatingOwn []firewall.Chain
 	// Published are the ports that the host forwards to FabricAddrs, the fabric's addresses on HostLink.
 	Published   []firewall.Published
 	FabricAddrs []netip.Addr
@@ -216,9 +218,9 @@ func Examine(f Facts) []Finding {
 	for _, check := range []func(Facts) []Finding{
 		daemon, removed, manager, kernelVersion, features, balancer, forwarding, idleConnections, neighbours,
 		hostFirewall, exposedPorts, MissedRules, detours,
-		nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, ClosedPorts, failing, queries, underlay,
-		conntrack, capacity, pids, subnets, bridgeNetfilter, disks, limits, containers, devices, dockerEngine,
-		clock, certificate,
+		nodePorts, vxlanPort, gossipPort, gossipCutOff, publishedPorts, ClosedPorts, redirectedPorts,
+		failing, queries, underlay, conntrack, capacity, pids, subnets, bridgeNetfilter, disks, limits, containers, devices,
+		dockerEngine, clock, certificate,
 		rootCertificate, managers, gossipTables, encryption, nodes, pathMTU, losses,
 		nameServers, floatingAddresses, ambiguousNames, sparedPorts, privatePorts,
 		leftovers, waitingSlots,

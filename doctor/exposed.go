@@ -10,7 +10,7 @@ import (
 // Firewalls returns the host's chains, for clients on an interface.
 func (f Facts) Firewalls(outside string) firewall.Host {
 	h := firewall.Host{Arriving: f.Arriving, Forwarding: f.Forwarding, Outside: outside, Link: f.HostLink,
-		LinkOfAddr: f.LinkOfAddr}
+		LinkOfAddr: f.LinkOfAddr, Translating: f.Translating, TranslatingOwn: f.TranslatingOwn}
 	if !f.FirewallOff {
 		h.Incoming = f.Incoming
 	}

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/swarmnet/swarmnet/internal/lab"
@@ -14,24 +15,52 @@ func TestE2ERuleForARangeDoesNotHideAClosedPort(t *testing.T) {
 	testenv.NeedsPrograms(t, "nft")
 	t.Parallel()
 	c := upDualStack(t, 0)
-	c.sh(lab.Outside, "ip address add 10.0.0.9/24 dev eth0")
+	c.sh(lab.Outside, "ip address add 192.168.7.9/24 dev eth0")
 	c.sh("n1", closeHost+`
-		ip address add 10.0.0.1/24 dev eth0
-		nft 'insert rule inet own in ip saddr 10.0.0.0/24 accept; insert rule inet own in ip6 saddr fd00:9::/64 accept'
+		ip address add 192.168.7.1/24 dev eth0
+		nft 'insert rule inet own in ip saddr 192.168.7.0/24 accept; insert rule inet own in ip6 saddr fd00:9::/64 accept'
 		swarmnet network create -d overlay --ipv6 --attachable app`)
-	c.lacks("n1", createWhoami+"admin -p ip=10.0.0.0/8,published=8001,target=80 -p ip=127.0.0.1,published=8002,target=80"+
-		whoamiCommand+" 2>&1; swarmnet run -d -p 10.0.0.1:8003:80"+whoamiCommand+" 2>&1; swarmnet doctor", "closed")
-	c.findsOpen(lab.Outside, true, "10.0.0.1:8001", "10.0.0.1:8003")
+	c.lacks("n1", createWhoami+"admin -p ip=192.168.0.0/16,published=8001,target=80 -p ip=127.0.0.1,published=8002,target=80"+
+		whoamiCommand+" 2>&1; swarmnet run -d -p 192.168.7.1:8003:80"+whoamiCommand+" 2>&1; swarmnet doctor", "closed")
+	c.findsOpen(lab.Outside, true, "192.168.7.1:8001", "192.168.7.1:8003")
 
 	const closed = ", and closed to other machines by rule 7 of chain in of table inet own"
-	c.sh("n1", createWhoami+"web -p 8080:80 -p 5432:80"+whoamiCommand+" 2>&1", "5432/tcp, 8080/tcp: open only to 10.0.0.0/24"+closed)
-	c.findsOpen(lab.Outside, true, "10.0.0.1:8080")
+	c.sh("n1", createWhoami+"web -p 8080:80 -p 5432:80"+whoamiCommand+" 2>&1", "5432/tcp, 8080/tcp: open only to 192.168.7.0/24"+closed)
+	c.findsOpen(lab.Outside, true, "192.168.7.1:8080")
 	c.findsOpen(lab.Outside, false, nodePort("n1", 8080)...)
-	c.diagnoses("n1", 0, "closed-port note .*5432/tcp, 8080/tcp: open only to 10.0.0.0/24, fd00:9::/64"+closed)
+	c.diagnoses("n1", 0, "closed-port note .*5432/tcp, 8080/tcp: open only to 192.168.7.0/24, fd00:9::/64"+closed)
 
-	c.sh("n1", "nft insert rule inet own in ip saddr 10.0.0.0/24 tcp dport 5432 accept")
+	c.sh("n1", "nft insert rule inet own in ip saddr 192.168.7.0/24 tcp dport 5432 accept")
 	c.typeCures("n1", "closed-port", c.diagnoses("n1", 0, "closed-port note 8080/tcp: open only"))
 	c.findsOpen(lab.Outside, true, nodePort("n1", 8080)...)
 	c.findsOpen(lab.Outside, false, nodePort("n1", 5432)...)
 	c.lacks("n1", "swarmnet doctor", "closed")
+}
+
+// A packet's destination is translated only once, so a redirected one misses the translation of the published port.
+func TestE2EDoctorNamesARedirectToAPublishedPort(t *testing.T) {
+	testenv.NeedsPrograms(t, "nft")
+	t.Parallel()
+	c := upDualStack(t, 0)
+	c.sh("n1", "swarmnet network create -d overlay --ipv6 app; "+createWhoami+"web -p 8080:80"+whoamiCommand)
+	c.sh("n1", `nft 'table inet admin { chain in { type nat hook prerouting priority -110
+		tcp dport 81 redirect to :8080; tcp dport 82 dnat ip to 192.0.2.1:8080; tcp dport 83 redirect to :9999; }
+		chain out { type nat hook output priority -110; ip daddr 127.0.0.1 tcp dport 81 redirect to :8080; }; }'`)
+	c.findsOpen(lab.Outside, true, nodePort("n1", 8080)...)
+	c.findsOpen(lab.Outside, false, append(nodePort("n1", 81), "192.0.2.1:82")...)
+	c.findsOpen("n1", false, "127.0.0.1:81")
+	const cannotWork = " of table inet admin redirects to the published port 8080/tcp, which cannot work"
+	found := c.diagnoses("n1", 1, "closed-port wrong 81/tcp: rule 1 of chain in"+cannotWork,
+		"closed-port wrong 82/tcp: rule 2 of chain in"+cannotWork, "closed-port wrong 81/tcp: rule 1 of chain out"+cannotWork)
+	c.lacks("n1", "swarmnet doctor || true", "83/tcp")
+
+	for i := range found {
+		found[i].Cure = strings.Replace(found[i].Cure, "SERVICE", "web", 1)
+	}
+	c.typeCures("n1", "closed-port", found)
+	c.diagnoses("n1", 0, "closed-port note 81/tcp: rule 1 of chain in.* fix: delete that rule")
+	c.sh("n1", "nft delete table inet admin")
+	c.findsOpen(lab.Outside, true, append(nodePort("n1", 81), "192.0.2.1:82", "192.0.2.1:8080")...)
+	c.findsOpen("n1", true, "127.0.0.1:81")
+	c.healthy("n1")
 }

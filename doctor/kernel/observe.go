@@ -166,7 +166,9 @@ func (o *observer) observe(ctx context.Context) {
 	if f.Underlay, err = o.underlay(host); err != nil {
 		o.skipped("underlay", err)
 	}
-	f.Arriving, _ = firewallkernel.Chains(host.NS(), firewallkernel.Prerouting) // without them, a port only seems less protected
+	f.Arriving, _ = firewallkernel.Chains(host.NS(), firewallkernel.Prerouting)            // without them, a port only seems less protected
+	f.Translating, _ = firewallkernel.NATChains(ctx, host.NS(), firewallkernel.Prerouting) // or a redirect is not named
+	f.TranslatingOwn, _ = firewallkernel.NATChains(ctx, host.NS(), firewallkernel.Output)
 	var errIn, errOut error
 	f.Outgoing, errOut = firewallkernel.AllChains(ctx, host.NS(), firewallkernel.Output)
 	f.Forwarding, err = firewallkernel.AllChains(ctx, host.NS(), firewallkernel.Forward)

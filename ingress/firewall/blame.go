@@ -67,20 +67,11 @@ func (c Chain) blame(name, outer string, rules []Rule, p Packet, certain bool, d
 
 // BlameNAT returns the first rule that names a packet's port, and may translate its destination. It returns "" if there
 // is none.
-func (c Chain) BlameNAT(p Packet) string { return c.blameNAT(c.Name, c.Rules, p, 0) }
-
-func (c Chain) blameNAT(name string, rules []Rule, p Packet, depth int) string {
-	for i, r := range rules {
-		may, _ := r.matches(p)
-		namesPort := r.Ports != [2]uint16{} || r.Multiport[0] != [2]uint16{}
-		switch {
-		case !may:
-		case r.Target == "DNAT" && namesPort:
-			return c.Qualify(fmt.Sprintf("rule %d of chain %s", i+1, name))
-		case r.Action == Jump && !r.Expanded && depth < maxDepth:
-			if cause := c.blameNAT(r.To, c.Others[r.To], p, depth+1); cause != "" {
-				return cause
-			}
+func (c Chain) BlameNAT(p Packet) string {
+	taken, _ := c.path(p)
+	for _, s := range taken {
+		if s.has(func(r Rule) bool { return r.Target == "DNAT" }) && s.namesPort() {
+			return s.name
 		}
 	}
 	return ""

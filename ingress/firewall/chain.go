@@ -18,7 +18,9 @@ const (
 	Drop   Action = "drop" // or reject
 	Jump   Action = "jump"
 	Return Action = "return"
-	Other  Action = "" // counts, marks or logs the packet, which then continues
+	// Translate changes the destination, as DNAT and REDIRECT do.
+	Translate Action = "translate"
+	Other     Action = "" // counts, marks or logs the packet, which then continues
 )
 
 // Rule is one rule of a chain. It has only the conditions that matter here.
@@ -57,8 +59,12 @@ type Rule struct {
 	Action    Action
 	To        string // target chain of Jump
 	Ours      bool   // the daemon added it
-	// Target names the effect of a rule with the action Other, as iptables would: SNAT or MARK, for example.
+	// Target names the effect of a rule with the action Other or Translate, as iptables would: SNAT or MARK, for example.
 	Target string
+	// NewAddr and NewPort are the destination after Translate. Each is zero if the rule has none. Both are zero if a map
+	// has them.
+	NewAddr netip.Addr
+	NewPort uint16
 	// Expanded is set if the rule has a set. To is then no real chain, but has a rule for each element.
 	Expanded bool
 	// Unreadable is set if the rule stands for rules that could not be read. They may drop some packets.
@@ -168,7 +174,9 @@ func (c Chain) walk(rules []Rule, p Packet, hope bool, depth int) outcome {
 // matches reports whether the rule may match the packet, and whether it surely does.
 func (r Rule) matches(p Packet) (may, sure bool) {
 	switch {
-	case r.Old || r.Loopback || r.Translated && !p.Translated || !names(r.IIF, p.IIF) || !names(r.OIF, p.OIF):
+	case r.Old || r.Loopback && p.OIF != "lo" || r.Translated && !p.Translated:
+		return false, false
+	case !names(r.IIF, p.IIF) || !names(r.OIF, p.OIF):
 		return false, false
 	case r.Proto != 0 && p.Proto != 0 && r.Proto != p.Proto:
 		return false, false

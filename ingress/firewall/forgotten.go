@@ -5,6 +5,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/swarmnet/swarmnet/internal/spec/underlay"
 )
 
 // Closure is a general rule or policy for incoming traffic that closes a published port.
@@ -93,11 +95,8 @@ func (h Host) exceptions(c Chain, p Published) []step {
 	return out
 }
 
-// sharedAddrs is the range of RFC 6598, which VPNs such as Tailscale use.
-var sharedAddrs = netip.MustParsePrefix("100.64.0.0/10")
-
 func (p Published) isOnPrivateAddr() bool {
-	return p.Private || p.HostIP.IsPrivate() || sharedAddrs.Contains(p.HostIP)
+	return p.Private || p.HostIP.IsValid() && !underlay.IsPublic(p.HostIP)
 }
 
 // inputLink returns the input interface that a step names, or "".

@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"net"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -102,6 +103,26 @@ func listedRemainder(words []string) Remainder {
 	return result
 }
 
+// listedDestination parses the options of DNAT or REDIRECT. Of a range of ports, it returns the first.
+func listedDestination(options []string) (addr netip.Addr, port uint16) {
+	if len(options) < 2 {
+		return addr, 0
+	}
+	host, ports := "", options[1]
+	if options[0] == "--to-destination" {
+		var err error
+		if host, ports, err = net.SplitHostPort(options[1]); err != nil {
+			host = options[1]
+		}
+	}
+	addr, err := netip.ParseAddr(host)
+	if err != nil && host != "" { // a range of addresses
+		return addr, 0
+	}
+	first, _, _ := strings.Cut(ports, "-")
+	return addr, portRange(first)[0]
+}
+
 func listedConditions(words []string) (r Rule) {
 	not := ""
 	for i := 0; i < len(words); i++ {
@@ -155,6 +176,9 @@ func listedConditions(words []string) (r Rule) {
 				r.Action = Drop
 			case "RETURN":
 				r.Action = Return
+			case "DNAT", "REDIRECT":
+				r.Action, r.Target = Translate, value
+				r.NewAddr, r.NewPort = listedDestination(words[i+2:])
 			default:
 				r.Action, r.To = Jump, value // targets such as LOG are no chains, so the packet continues
 			}

@@ -28,6 +28,8 @@ func (p Published) String() string {
 type Host struct {
 	// Arriving are the chains that see packets before their destination is translated. The gate repeats Incoming there.
 	Arriving, Incoming, Forwarding []Chain
+	// Translating and TranslatingOwn are the NAT chains for arriving packets, and for the host's own.
+	Translating, TranslatingOwn []Chain
 	// Outside is the interface of the clients, and Link that to the fabric.
 	Outside, Link string
 	// LinkOfAddr has the interface of each of the host's addresses. It may be nil.

@@ -31,7 +31,7 @@ func readHost(ctx context.Context, seen map[int]synprobe.Seen) *hostView {
 	}
 	defer host.Close()
 	v.early, _ = firewallkernel.Chains(host.NS(), firewallkernel.Prerouting)
-	v.translating, _ = firewallkernel.NATChains(host.NS(), firewallkernel.Prerouting)
+	v.translating, _ = firewallkernel.NATChains(ctx, host.NS(), firewallkernel.Prerouting)
 	v.incoming, _ = firewallkernel.AllChains(ctx, host.NS(), firewallkernel.Input)
 	v.forwarding, _ = firewallkernel.AllChains(ctx, host.NS(), firewallkernel.Forward)
 	probes := map[netip.AddrPort]netip.AddrPort{}

@@ -3,6 +3,7 @@ package kernel
 import (
 	"bytes"
 	"encoding/binary"
+	"net/netip"
 
 	"github.com/google/nftables/expr"
 	"github.com/google/nftables/xt"
@@ -87,11 +88,7 @@ func read(exprs []expr.Any) firewall.Rule {
 			r.Partly = !match(&r, e) || r.Partly
 			r.BySource = r.BySource || e.Name == "set" || e.Name == "iprange"
 		case *expr.Target:
-			if e.Name == "REJECT" {
-				r.Action = firewall.Drop
-			} else {
-				r.Target = e.Name
-			}
+			target(&r, e)
 		case *expr.Lookup:
 			if in == source4 || in == source6 {
 				r.SourceSet, r.SourceNegated = e.SetName, e.Invert
@@ -237,6 +234,19 @@ func interfaceName(e *expr.Cmp) (string, bool) {
 		return "!" + s, true
 	}
 	return "", false
+}
+
+// target adds a target of iptables to the rule.
+func target(r *firewall.Rule, t *expr.Target) {
+	if t.Name == "REJECT" {
+		r.Action = firewall.Drop
+		return
+	}
+	r.Target = t.Name
+	if to, translates := t.Info.(*xt.NatRange); translates {
+		r.Action, r.NewPort = firewall.Translate, to.MinPort
+		r.NewAddr, _ = netip.AddrFromSlice(to.MinIP)
+	}
 }
 
 func verdict(r *firewall.Rule, v *expr.Verdict) {

@@ -95,8 +95,15 @@ func decodeRule(chain *nftables.Chain, a attrs) *nftables.Rule {
 	return r
 }
 
-// appendExpr joins a lower and an upper bound into a range, which some versions of nft write as two comparisons.
+// appendExpr joins a lower and an upper bound into a range, which some versions of nft write as two comparisons. It also
+// joins a translation and its operands.
 func appendExpr(list []expr.Any, e expr.Any) []expr.Any {
+	switch e := e.(type) {
+	case *expr.Redir:
+		return appendTranslation(list, "REDIRECT", false)
+	case *expr.NAT:
+		return appendTranslation(list, "DNAT", e.RegAddrMin != 0)
+	}
 	to, ok := e.(*expr.Cmp)
 	if !ok || to.Op != expr.CmpOpLte || len(list) == 0 {
 		return append(list, e)
@@ -122,10 +129,10 @@ func decodeExpr(family nftables.TableFamily, e attrs) expr.Any {
 	case "masq":
 		return &expr.Target{Name: "MASQUERADE"}
 	case "redir":
-		return &expr.Target{Name: "REDIRECT"}
+		return &expr.Redir{}
 	case "nat":
 		if a.number(unix.NFTA_NAT_TYPE) == unix.NFT_NAT_DNAT {
-			return &expr.Target{Name: "DNAT"}
+			return &expr.NAT{RegAddrMin: a.number(unix.NFTA_NAT_REG_ADDR_MIN)}
 		}
 		return &expr.Target{Name: "SNAT"}
 	case "meta":
@@ -159,8 +166,9 @@ func decodeExpr(family nftables.TableFamily, e attrs) expr.Any {
 		if v := a.verdict(unix.NFTA_IMMEDIATE_DATA); v != nil {
 			return v
 		}
+		return &expr.Immediate{Data: a.value(unix.NFTA_IMMEDIATE_DATA)}
 	case "target":
-		return &expr.Target{Name: a.text(unix.NFTA_TARGET_NAME)}
+		return &expr.Target{Name: a.text(unix.NFTA_TARGET_NAME), Info: natRange(family, a)}
 	case "match":
 		return decodeMatch(family, a)
 	}

@@ -5,7 +5,10 @@ import (
 	"net"
 	"net/netip"
 
+	"github.com/google/nftables"
 	"github.com/google/nftables/expr"
+	"github.com/google/nftables/xt"
+	"golang.org/x/sys/unix"
 
 	"github.com/swarmnet/swarmnet/ingress/firewall"
 )
@@ -65,4 +68,51 @@ func multiport(r *firewall.Rule, data []byte) bool {
 		r.Multiport[n] = [2]uint16{first, m.Ports[i]}
 	}
 	return true
+}
+
+// appendTranslation replaces the constants at the end of a list with the target of iptables that translates to them.
+// hasAddr says whether the translation sets the address.
+func appendTranslation(list []expr.Any, name string, hasAddr bool) []expr.Any {
+	to := &xt.NatRange{}
+	for len(list) > 0 { // backwards, so that the beginning of a range wins
+		constant, ok := list[len(list)-1].(*expr.Immediate)
+		if !ok {
+			break
+		}
+		if len(constant.Data) == 2 {
+			to.MinPort = binary.BigEndian.Uint16(constant.Data)
+		} else {
+			to.MinIP = constant.Data
+		}
+		list = list[:len(list)-1]
+	}
+	if hasAddr && to.MinIP == nil { // a map has the address
+		to.MinPort = 0
+	}
+	return append(list, &expr.Target{Name: name, Info: to})
+}
+
+// natRange returns the new destination of iptables' targets DNAT and REDIRECT, or nil for other targets. Their data are a
+// struct nf_nat_range or, in the first revision for IPv4, nf_nat_ipv4_multi_range_compat (linux/netfilter/nf_nat.h).
+func natRange(family nftables.TableFamily, target attrs) xt.InfoAny {
+	if name := target.text(unix.NFTA_TARGET_NAME); name != "DNAT" && name != "REDIRECT" {
+		return nil
+	}
+	data, addrSize, fieldSize := target.at(unix.NFTA_TARGET_INFO), net.IPv6len, net.IPv6len
+	if family == nftables.TableFamilyIPv4 {
+		addrSize = net.IPv4len
+		if target.number(unix.NFTA_TARGET_REV) == 0 {
+			data, fieldSize = data[min(4, len(data)):], net.IPv4len // after the number of ranges
+		}
+	}
+	const addrsAt = 4 // after the flags
+	to, portsAt := &xt.NatRange{}, addrsAt+2*fieldSize
+	if len(data) < portsAt+2 {
+		return to
+	}
+	if binary.NativeEndian.Uint32(data)&unix.NF_NAT_RANGE_MAP_IPS != 0 {
+		to.MinIP = net.IP(data[addrsAt:][:addrSize])
+	}
+	to.MinPort = binary.BigEndian.Uint16(data[portsAt:])
+	return to
 }

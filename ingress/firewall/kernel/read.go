@@ -45,11 +45,6 @@ func Chains(ns *netns.Handle, hook Hook) ([]firewall.Chain, error) {
 	return chainsWhere(ns, filtersAt(hook))
 }
 
-// NATChains is like Chains, for those that translate addresses.
-func NATChains(ns *netns.Handle, hook Hook) ([]firewall.Chain, error) {
-	return chainsWhere(ns, func(c *nftables.Chain) bool { return *c.Hooknum == *hook && c.Type == nftables.ChainTypeNAT })
-}
-
 func chainsWhere(ns *netns.Handle, keep func(*nftables.Chain) bool) ([]firewall.Chain, error) {
 	var out []firewall.Chain
 	err := eachBaseWhere(ns, keep, func(b base) error {
@@ -79,6 +74,10 @@ func eachBase(ns *netns.Handle, hook Hook, fn func(base) error) error {
 
 func filtersAt(hook Hook) func(*nftables.Chain) bool {
 	return func(c *nftables.Chain) bool { return *c.Hooknum == *hook && c.Type == nftables.ChainTypeFilter }
+}
+
+func translatesAt(hook Hook) func(*nftables.Chain) bool {
+	return func(c *nftables.Chain) bool { return *c.Hooknum == *hook && c.Type == nftables.ChainTypeNAT }
 }
 
 // listBases returns the other firewalls' base chains that keep selects.

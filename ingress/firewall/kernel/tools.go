@@ -51,6 +51,9 @@ func (k *Keeper) legacy(ctx context.Context, ns *netns.Handle, open bool) error 
 // legacyChains has the names of the base chains in the table filter of iptables-legacy.
 var legacyChains = map[Hook]string{Input: "INPUT", Output: "OUTPUT", Forward: "FORWARD"}
 
+// legacyNATChains has the names of those in the table nat that translate destinations.
+var legacyNATChains = map[Hook]string{Prerouting: "PREROUTING", Output: "OUTPUT"}
+
 // AllChains returns the other firewalls' filter chains at a hook, including those of iptables-legacy.
 func AllChains(ctx context.Context, ns *netns.Handle, hook Hook) ([]firewall.Chain, error) {
 	out, err := Chains(ns, hook)
@@ -64,15 +67,32 @@ func AllChains(ctx context.Context, ns *netns.Handle, hook Hook) ([]firewall.Cha
 	return out, errors.Join(errs...)
 }
 
+// NATChains is like AllChains, for the chains that translate destinations at Prerouting or Output.
+func NATChains(ctx context.Context, ns *netns.Handle, hook Hook) ([]firewall.Chain, error) {
+	out, err := chainsWhere(ns, translatesAt(hook))
+	errs := []error{err}
+	for _, v6 := range []bool{false, true} {
+		if slices.Contains(LegacyTables(ns, v6), "nat") {
+			c, err := legacyChainIn(ctx, ns, v6, "nat", legacyNATChains[hook])
+			out, errs = append(out, c), append(errs, err)
+		}
+	}
+	return out, errors.Join(errs...)
+}
+
 // legacyChain returns a base chain in the table filter of iptables-legacy.
 func legacyChain(ctx context.Context, ns *netns.Handle, v6 bool, name string) (firewall.Chain, error) {
-	list, err := run(ctx, ns, toolOf(v6)+"-legacy", "-w", "-S")
+	return legacyChainIn(ctx, ns, v6, "filter", name)
+}
+
+func legacyChainIn(ctx context.Context, ns *netns.Handle, v6 bool, table, name string) (firewall.Chain, error) {
+	list, err := run(ctx, ns, toolOf(v6)+"-legacy", "-w", "-t", table, "-S")
 	family := "ip"
 	if v6 {
 		family = "ip6"
 	}
 	c := firewall.Listed(family, name, list)
-	c.Legacy, c.Unreadable = true, err
+	c.Table, c.Legacy, c.Unreadable = table, true, err
 	return c, err
 }
 
