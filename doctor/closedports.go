@@ -11,14 +11,41 @@ import (
 // ClosedPortCheck is the name of the check ClosedPorts.
 const ClosedPortCheck = "closed-port"
 
-// ClosedPorts reports the published ports that the host's firewall closes although nobody seems to have meant that. Of
-// the facts, it needs Published, Incoming, HostLink, DefaultLink, LinkOfAddr and those about the gate.
+// ClosedPorts reports the published ports that the host's firewall closes although nobody seems to have meant that. It
+// needs only the facts about Published, the filter chains, the interfaces and the gate.
 func ClosedPorts(f Facts) []Finding {
 	if f.GateErr != nil {
-		return one(ClosedPortCheck, Wrong, f.GateErr.Error()+"; so they keep the former rules, or are closed",
-			"find that rule with `nft -a list ruleset` and simplify it, and report this as a bug")
+		return append(strictlyRejectedPorts(f), Finding{ClosedPortCheck, Wrong, f.GateErr.Error() + "; so they keep the former rules, or are closed",
+			"find that rule with `nft -a list ruleset` and simplify it, and report this as a bug"})
 	}
-	return append(unrepeatedRules(f), forgottenPorts(f)...)
+	return slices.Concat(strictlyRejectedPorts(f), unrepeatedRules(f), forgottenPorts(f))
+}
+
+// strictlyRejectedPorts reports the ports that firewalld rejects because it has not translated them itself.
+func strictlyRejectedPorts(f Facts) []Finding {
+	var rejected, public []firewall.Published
+	for _, p := range sortedPorts(f.Published) {
+		if !f.Firewalls(f.linkOf(p)).StrictlyRejects(p) {
+			continue
+		}
+		rejected = append(rejected, p)
+		if !p.HostIP.IsValid() && p.To.Addr().Is4() { // a forward-port applies to all addresses
+			public = append(public, p)
+		}
+	}
+	if rejected == nil {
+		return nil
+	}
+	cure := "set `StrictForwardPorts=no` in /etc/firewalld/firewalld.conf and run `firewall-cmd --reload`, " +
+		"which also opens the ports of Docker and Podman"
+	if !f.FirewallOff {
+		cure += "; swarmnet's still obey the zones"
+	}
+	if public != nil {
+		cure += ". Or open " + portNames(public) + " to all clients of the default zone, despite any ban: " +
+			firewall.LetPassStrict(public)
+	}
+	return one(ClosedPortCheck, Wrong, portNames(rejected)+": rejected by "+firewall.StrictSetting+", whatever the zones allow", cure)
 }
 
 // linkOf returns the interface on which the clients of a port arrive.
@@ -95,7 +122,7 @@ func closureNote(c firewall.Closure, published []firewall.Published) Finding {
 	found, cure := "closed to other machines by "+c.Rule, "to admit them, run "+c.Chain.LetIn(slices.Compact(ports))
 	if len(c.OpenTo) > 0 {
 		found = "open only to " + some(c.OpenTo) + ", and " + found
-		cure += ". If that is not wanted, a rule that names the port and its clients clears this note"
+		cure += ". If it is meant to stay closed, a rule that names the port and its clients clears this note"
 	}
 	return Finding{ClosedPortCheck, Note, portNames(published) + ": " + found, cure}
 }

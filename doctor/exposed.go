@@ -9,8 +9,9 @@ import (
 
 // Firewalls returns the host's chains, for clients on an interface.
 func (f Facts) Firewalls(outside string) firewall.Host {
-	h := firewall.Host{Arriving: f.Arriving, Forwarding: f.Forwarding, Outside: outside, Link: f.HostLink,
-		LinkOfAddr: f.LinkOfAddr, Translating: f.Translating, TranslatingOwn: f.TranslatingOwn}
+	h := firewall.Host{Arriving: f.Arriving, Forwarding: f.Forwarding, Outgoing: f.Outgoing,
+		Translating: f.Translating, TranslatingOwn: f.TranslatingOwn,
+		Outside: outside, Link: f.HostLink, LinkOfAddr: f.LinkOfAddr}
 	if !f.FirewallOff {
 		h.Incoming = f.Incoming
 	}
@@ -46,7 +47,7 @@ func exposedPorts(f Facts) (out []Finding) {
 		if p.Private && !f.hasOutside(p.HostIP) {
 			continue // see privatePorts
 		}
-		if _, isClosed := f.Firewalls(f.linkOf(p)).Forgotten(p); isClosed {
+		if _, isClosed := f.Firewalls(f.linkOf(p)).Forgotten(p); isClosed || host.StrictlyRejects(p) {
 			continue // see ClosedPorts
 		}
 		if rule := host.Restriction(p); rule != "" {

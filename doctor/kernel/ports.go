@@ -2,9 +2,11 @@ package kernel
 
 import (
 	"net/netip"
+	"slices"
 
 	"github.com/swarmnet/swarmnet/doctor"
 	"github.com/swarmnet/swarmnet/ingress/firewall"
+	firewallkernel "github.com/swarmnet/swarmnet/ingress/firewall/kernel"
 	"github.com/swarmnet/swarmnet/internal/linux/nl"
 	"github.com/swarmnet/swarmnet/model"
 	overlaykernel "github.com/swarmnet/swarmnet/overlay/kernel"
@@ -22,6 +24,10 @@ func ObservePorts(incoming []firewall.Chain, ports []model.PortSpec) (f doctor.F
 	}
 	defer host.Close()
 	f.Incoming, f.HostLink = incoming, overlaykernel.HostLink
+	if slices.ContainsFunc(incoming, firewall.Chain.IsStrict) { // otherwise, a deploy need not wait for these chains
+		f.Forwarding, _ = firewallkernel.Chains(host.NS(), firewallkernel.Forward)
+		f.Outgoing, _ = firewallkernel.Chains(host.NS(), firewallkernel.Output)
+	}
 	f.DefaultLink, _ = defaultLink(host)
 	f.LinkOfAddr = linksOfAddrs(host)
 	add := func(p model.PortSpec, at netip.Addr) {

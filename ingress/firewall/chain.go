@@ -116,8 +116,9 @@ const maxDepth = 16
 func (c Chain) Drops(p Packet) bool { return c.verdict(p, false) == dropped }
 
 // Lost describes the packets between the link and the underlay's interface that the chain drops. It returns "" if there
-// are none.
+// are none. Host.StrictlyRejects judges firewalld's StrictForwardPorts.
 func (c Chain) Lost(link, underlay string) string {
+	c = c.WithoutStrictness()
 	var lost []string
 	if c.Drops(Packet{IIF: link, OIF: underlay}) {
 		lost = append(lost, "from containers to other hosts")

@@ -33,7 +33,10 @@ func (c Chain) steps(p Packet, chain string, rules []Rule, jump step) (out []ste
 		}
 		r.Multiport = rangeWith(p.Port, r.Multiport)
 		s := step{jump.name, r.Action, append(slices.Clip(jump.rules), r), jump.final && sure}
-		if !ofSet {
+		switch {
+		case c.isStrictJump(s.rules[0]):
+			s.name = StrictSetting
+		case !ofSet:
 			s.name = c.Qualify(fmt.Sprintf("rule %d of chain %s", i+1, chain))
 		}
 		switch {

@@ -28,6 +28,8 @@ func (p Published) String() string {
 type Host struct {
 	// Arriving are the chains that see packets before their destination is translated. The gate repeats Incoming there.
 	Arriving, Incoming, Forwarding []Chain
+	// Outgoing are the chains for the host's own packets.
+	Outgoing []Chain
 	// Translating and TranslatingOwn are the NAT chains for arriving packets, and for the host's own.
 	Translating, TranslatingOwn []Chain
 	// Outside is the interface of the clients, and Link that to the fabric.
@@ -74,6 +76,9 @@ func (h Host) effective(p Published) []step {
 // Restriction returns a rule that closes a port to some or all clients, or "". Among the rules for forwarded packets, a
 // bare drop of a port's number may be a leftover.
 func (h Host) Restriction(p Published) string {
+	if h.StrictlyRejects(p) {
+		return StrictSetting
+	}
 	arriving, _ := h.packets(p)
 	return cmp.Or(
 		firstDrop(p.taken(h.Incoming, arriving), func(s step) bool { return s.final || s.namesPort() }),

@@ -13,11 +13,12 @@ import (
 
 // closedPorts returns the findings about those of some ports that the host's firewall closes.
 func (d *daemon) closedPorts(ctx context.Context, a *agent.Agent, ports []model.PortSpec) []doctor.Finding {
-	if len(ports) == 0 || d.cfg.HostFirewall == FirewallOff {
+	if len(ports) == 0 {
 		return nil
 	}
 	f, gate := doctorkernel.ObservePorts(a.IncomingRules(ctx), ports), a.GateStatus()
 	f.GateErr, f.Unrepeated = gate.Err, gate.Unrepeated
+	f.FirewallOff = d.cfg.HostFirewall == FirewallOff
 	return doctor.ClosedPorts(f)
 }
 

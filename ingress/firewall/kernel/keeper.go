@@ -191,7 +191,7 @@ func (k *Keeper) tables(ctx context.Context, ns *netns.Handle, open bool) error 
 		case t.Name == "filter" && b.chain.Name == "FORWARD" && t.Family != nftables.TableFamilyINet:
 			return k.iptables(ctx, conn, b, open)
 		case t.Name == "firewalld" && open:
-			if _, shut := b.readAll().Opening(k.cfg.Link); shut {
+			if _, shut := b.readAll().WithoutStrictness().Opening(k.cfg.Link); shut {
 				return k.trust(ctx, ns)
 			}
 		}

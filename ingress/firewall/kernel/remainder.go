@@ -82,6 +82,8 @@ func comparisonHolds(r *firewall.Rule, in loaded, mask []byte, e *expr.Cmp) fire
 	case in == ipVersion && e.Op == expr.CmpOpEq && len(e.Data) > 0:
 		r.AddrBits = map[byte]int{unix.NFPROTO_IPV4: 32, unix.NFPROTO_IPV6: 128}[e.Data[0]]
 		return holdsIf(r.AddrBits != 0)
+	case in == originalPort:
+		return holdsIf(alone.OriginalPorts != [2]uint16{})
 	case in == ctState && !isKnown:
 		hasAnyBit := e.Op == expr.CmpOpNeq && len(mask) == 4 && len(bytes.Trim(e.Data, "\x00")) == 0
 		isNew := e.Op == expr.CmpOpEq && len(e.Data) == 4 && binary.NativeEndian.Uint32(e.Data) == stateNew
