@@ -15,8 +15,9 @@ const ClosedPortCheck = "closed-port"
 // needs only the facts about Published, the filter chains, the interfaces and the gate.
 func ClosedPorts(f Facts) []Finding {
 	if f.GateErr != nil {
-		return append(strictlyRejectedPorts(f), Finding{ClosedPortCheck, Wrong, f.GateErr.Error() + "; so they keep the former rules, or are closed",
-			"find that rule with `nft -a list ruleset` and simplify it, and report this as a bug"})
+		return append(strictlyRejectedPorts(f), Finding{ClosedPortCheck, Wrong, f.GateErr.Error(),
+			"simplify that rule or chain, which `nft -a list ruleset` or `iptables-save` shows; " +
+				"or set `host-firewall: off` in daemon.yaml, so that published ports bypass the firewall"})
 	}
 	return slices.Concat(strictlyRejectedPorts(f), unrepeatedRules(f), forgottenPorts(f))
 }

@@ -92,8 +92,8 @@ type Facts struct {
 	GossipTables GossipTables
 	// LinkOfAddr has the interface of each of the host's addresses.
 	LinkOfAddr map[netip.Addr]string
-	// GateErr says why published ports do not obey the current rules of Incoming. Unrepeated are those of the rules that
-	// they cannot obey exactly.
+	// GateErr says in a full sentence which ports the gate has closed, and why. Unrepeated are the rules of Incoming that
+	// published ports cannot obey exactly.
 	GateErr    error
 	Unrepeated []firewall.Unrepeated
 	// FirewallOff is set if the daemon does not change the host's firewall.

@@ -182,6 +182,9 @@ func TestEachProblem(t *testing.T) {
 			f.HasFabric, f.NeedsIPv6 = true, false
 			f.Forwarding = []firewall.Chain{{Family: "ip6", Legacy: true, Unreadable: errors.New("no program")}}
 		}, "firewall", Note, "no program", "iptables-legacy"},
+		"gate has failed": {func(f *Facts) {
+			f.GateErr = errors.New("all published ports are closed, because chain c is too deep")
+		}, "closed-port", Wrong, "all published ports are closed, because chain c is too deep", "`host-firewall: off`"},
 		"not root": {func(f *Facts) { f.Skipped = []Finding{{Check: "kernel", Found: "needs root"}} }, "kernel", Note, "needs root", ""},
 	} {
 		f := healthy()
