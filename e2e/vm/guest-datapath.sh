@@ -1,7 +1,7 @@
 # `make e2e-vm SUITE=datapath`: the kernel tests of the data path, with the default settings and then with the fast path.
 . ./common.sh
-# The guest has no nft(8) for saved tables. The others only test our own computations, at length.
-skipped='^TestKernel(Saved|Bulk|StepsOver)|Wishes/nftables'
+# The guest has no nft(8) for saved tables and firewalls. The others only test our own computations, at length.
+skipped='^TestKernel(Saved|PublishedPortsFollow|Bulk|StepsOver)|Wishes/nftables'
 for package in ingress overlay ingress-floating; do
 	run "$package-kernel" '^TestKernel' "$skipped"
 done
