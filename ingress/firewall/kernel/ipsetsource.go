@@ -79,7 +79,7 @@ func (s *ipsetSource) isPolled() bool { return true }
 // needsPoll spares a large set most listings, which block some commands of its owner: see ipset.Conn.EachEntry. Its
 // header shows all changes but those that keep the number of entries.
 func (s *ipsetSource) needsPoll(ns *netns.Handle, last reading) bool {
-	const fitInDatagram, share = 500, 20
+	const fitInDatagram, share = 500, 3
 	entries := 0
 	for _, h := range s.headers {
 		entries += h.Entries
@@ -115,21 +115,24 @@ func (s *ipsetSource) read(ns *netns.Handle) (elems []element, err error) {
 		return nil, fmt.Errorf("ipset %s was swapped for another kind: %w", s.name, fs.ErrNotExist)
 	}
 	began, shortest := time.Now(), forever
-	ranges := map[string]*netipx.IPSetBuilder{} // by the other fields of the key
+	matched := map[string]*addressSet{} // by the other fields of the key
 	for name, h := range s.headers {
 		if h.Type == listOfSets {
 			continue
 		}
-		networks, hasLoose := map[string][]network{}, false
+		hasLoose := false
 		elems = slices.Grow(elems, h.Entries)
 		err := conn.EachEntry(name, func(e ipset.Entry) {
 			shortest, hasLoose = min(shortest, cmp.Or(e.Left, forever)), hasLoose || e.IsLoose
 			key, prefix := s.layout.key(e, h.Netmask)
-			if prefix.IsValid() {
-				networks[key] = append(networks[key], network{prefix, e.NoMatch})
-			} else {
+			if !prefix.IsValid() {
 				elems = append(elems, element{key: key})
+				return
 			}
+			if matched[key] == nil {
+				matched[key] = new(addressSet)
+			}
+			matched[key].add(prefix, e.NoMatch)
 		})
 		if hasLoose {
 			err = errors.Join(err, fmt.Errorf("ipset %s has an entry with `physdev` or `wildcard`", name))
@@ -137,19 +140,25 @@ func (s *ipsetSource) read(ns *netns.Handle) (elems []element, err error) {
 		if err != nil {
 			return nil, err
 		}
-		for key, list := range networks {
-			ranges[key] = withNetworks(ranges[key], list)
+		for _, addrs := range matched {
+			addrs.endMember()
 		}
 	}
 	s.firstExpiry = began.Add(shortest)
-	for key, b := range ranges {
-		set, _ := b.IPSet() // all prefixes are valid
-		for _, r := range set.Ranges() {
+	for key, addrs := range matched {
+		for r := range addrs.ranges {
 			elems = append(elems, s.layout.interval(key, r))
 		}
 	}
 	slices.SortFunc(elems, compareElements)
 	return slices.Compact(elems), nil
+}
+
+// addressSet collects the addresses that some ipsets of networks match.
+type addressSet struct {
+	hosts    []netip.Addr // most bans are for one address, and need no merging
+	networks netipx.IPSetBuilder
+	ofMember []network // of the ipset that is being read
 }
 
 // network is a prefix in an ipset, or an exception from a shorter one.
@@ -158,21 +167,41 @@ type network struct {
 	noMatch bool
 }
 
-// withNetworks adds the addresses that one ipset matches to those of others, which may be nil. The longest prefix
-// decides.
-func withNetworks(others *netipx.IPSetBuilder, networks []network) *netipx.IPSetBuilder {
-	slices.SortFunc(networks, func(a, b network) int { return a.prefix.Bits() - b.prefix.Bits() })
-	b := new(netipx.IPSetBuilder)
-	for _, n := range networks {
+func (s *addressSet) add(p netip.Prefix, noMatch bool) {
+	if p.IsSingleIP() && !noMatch {
+		s.hosts = append(s.hosts, p.Addr())
+	} else {
+		s.ofMember = append(s.ofMember, network{p, noMatch})
+	}
+}
+
+// endMember applies the exceptions of an ipset to its own networks. The longest prefix decides.
+func (s *addressSet) endMember() {
+	slices.SortFunc(s.ofMember, func(a, b network) int { return a.prefix.Bits() - b.prefix.Bits() })
+	var b netipx.IPSetBuilder
+	for _, n := range s.ofMember {
 		if n.noMatch {
 			b.RemovePrefix(n.prefix)
 		} else {
 			b.AddPrefix(n.prefix)
 		}
 	}
-	if others != nil {
-		set, _ := others.IPSet()
-		b.AddSet(set)
+	set, _ := b.IPSet() // all prefixes are valid
+	s.networks.AddSet(set)
+	s.ofMember = nil
+}
+
+// ranges yields ranges that are equal or do not overlap.
+func (s *addressSet) ranges(yield func(netipx.IPRange) bool) {
+	set, _ := s.networks.IPSet()
+	for _, r := range set.Ranges() {
+		if !yield(r) {
+			return
+		}
 	}
-	return b
+	for _, a := range s.hosts {
+		if !set.Contains(a) && !yield(netipx.IPRangeFrom(a, a)) {
+			return
+		}
+	}
 }

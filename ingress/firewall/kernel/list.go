@@ -200,7 +200,7 @@ func (l *list) poll(editor *nft.Editor) (changed bool, err error) {
 	}
 	deleted, added := diffElements(l.polled, want)
 	l.polled = want
-	if !l.flags.isTree() && len(added) <= elementsPerChange {
+	if !l.flags.isTree() {
 		deleted = append(deleted, added...) // one of those rules may have added it with a timeout
 	}
 	return len(deleted)+len(added) > 0, l.write(editor, deleted, added)
@@ -229,23 +229,17 @@ func (l *list) readSource(ns *netns.Handle) ([]element, error) {
 	return l.source.read(ns)
 }
 
-// elementsPerChange keeps a transaction within the socket buffer of a user namespace, and a new port from waiting.
-const elementsPerChange = 250
-
-// write deletes and then adds elements. A few share a transaction.
+// write deletes and then adds elements.
 func (l *list) write(editor *nft.Editor, deleted, added []element) error {
 	l.noteExpiries(added)
-	for len(deleted)+len(added) > 0 {
-		d, a := min(len(deleted), elementsPerChange), 0
-		if d == len(deleted) { // a new interval may overlap an old one
-			a = min(len(added), 2*elementsPerChange)
+	encode := func(elems []element) (batches [][][]byte) {
+		const elementsPerBatch = 100 // the halves of an interval must stay in one transaction
+		for batch := range slices.Chunk(elems, elementsPerBatch) {
+			batches = append(batches, l.flags.encode(batch))
 		}
-		if err := editor.ChangeElements(l.id.table, l.id.name, l.flags.encode(deleted[:d]), l.flags.encode(added[:a])); err != nil {
-			return err
-		}
-		deleted, added = deleted[d:], added[a:]
+		return batches
 	}
-	return nil
+	return editor.ChangeElements(l.id.table, l.id.name, encode(deleted), encode(added))
 }
 
 // noteExpiries records when the kernel will remove elements, because that causes no event.

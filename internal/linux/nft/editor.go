@@ -132,14 +132,18 @@ func (e *Editor) Prune(ctx context.Context, prefix string, keep []TableID) (chan
 	return true, e.commit([]unit{deletions})
 }
 
-// ChangeElements deletes and then adds elements of a list, in one transaction. An element that is already absent or
-// present is no error.
-func (e *Editor) ChangeElements(t TableID, list string, deleted, added [][]byte) error {
-	return e.commit([]unit{slices.Concat(
-		elementMessages(t, list, unix.NFT_MSG_NEWSETELEM, deleted), // it may have expired
-		elementMessages(t, list, unix.NFT_MSG_DELSETELEM, deleted),
-		elementMessages(t, list, unix.NFT_MSG_NEWSETELEM, added),
-	)})
+// ChangeElements deletes and then adds batches of elements of a list. It needs several transactions only if they exceed
+// the socket's buffer, and splits no batch. An element that is already absent or present is no error.
+func (e *Editor) ChangeElements(t TableID, list string, deleted, added [][][]byte) error {
+	var units []unit
+	for _, batch := range deleted { // it is added first, because it may have expired
+		units = append(units, append(elementMessages(t, list, unix.NFT_MSG_NEWSETELEM, batch),
+			elementMessages(t, list, unix.NFT_MSG_DELSETELEM, batch)...))
+	}
+	for _, batch := range added {
+		units = append(units, elementMessages(t, list, unix.NFT_MSG_NEWSETELEM, batch))
+	}
+	return e.commit(units)
 }
 
 // commit applies units in as few transactions as possible. Other users of the Clocks get their turn between those.
