@@ -227,6 +227,10 @@ func (n Network) HasNames() bool {
 // HasGateway reports whether the network has a gateway to other networks.
 func (n Network) HasGateway() bool { return !n.Spec.Internal }
 
+// WantsEncryption reports whether the network is encrypted once all changes are complete. all is the cluster's
+// Encryption.All.
+func (n Network) WantsEncryption(all bool) bool { return n.Spec.Encrypted || all && !n.Spec.LAN }
+
 // ServesGateway reports whether the nodes route for the network. Unlike HasGateway, it holds while it is Closing.
 func (n Network) ServesGateway() bool { return n.HasGateway() || n.Closing }
 

@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/doctor/trace"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -58,7 +59,7 @@ func (a api) inCluster(ctx context.Context, host string) (bool, error) {
 		}
 		return false, err
 	}
-	networks, err := a.networks(ctx)
+	networks, err := ops.ClusterNetworks(ctx, a.control, nil)
 	for _, n := range networks {
 		for _, sub := range n.Subnets {
 			if sub.Prefix.Contains(addr) {

@@ -1,6 +1,11 @@
 package dashboard
 
-import "github.com/swarmnet/swarmnet/model"
+import (
+	"strings"
+
+	"github.com/swarmnet/swarmnet/client/ops"
+	"github.com/swarmnet/swarmnet/model"
+)
 
 // level orders objects by their need for attention.
 type level int
@@ -42,6 +47,31 @@ func nodeHealth(n model.Node) health {
 		return health{level: idle, state: "paused"}
 	}
 	return health{level: good, state: "ready"}
+}
+
+// networkHealth names the change of a network. Its message is the one that `network update` prints while it waits.
+func networkHealth(n ops.Network, clusterEncrypts bool) health {
+	var goals []string
+	if n.Closing {
+		goals = append(goals, "internal")
+	}
+	if n.Switching && n.WantsEncryption(clusterEncrypts) {
+		goals = append(goals, "encrypted")
+	} else if n.Switching {
+		goals = append(goals, "unencrypted")
+	}
+	h := health{level: busy, message: n.JoinedNotes()}
+	switch {
+	case !n.Allocated():
+		h.state = "pending"
+	case len(goals) > 0:
+		h.state = "becoming " + strings.Join(goals, ", ")
+	case n.Changing:
+		h.state = "changing"
+	default:
+		h.level, h.state = good, "ready"
+	}
+	return h
 }
 
 func serviceHealth(s serviceWithStatus) health {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/backends"
 	"github.com/swarmnet/swarmnet/client/docker/compose"
+	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/ipam"
 	"github.com/swarmnet/swarmnet/model"
@@ -42,7 +43,7 @@ func (s *snapshot) tables(fs findings) tables {
 	}
 	held := s.heldAddrs()
 	for _, n := range s.networks {
-		t.put("network", short(n.ID), networkOf(n, held[n.ID], fs))
+		t.put("network", short(n.ID), s.network(n, held[n.ID], fs))
 	}
 	endpoints := map[model.TaskID][]model.Endpoint{}
 	for _, e := range s.endpoints {
@@ -179,7 +180,7 @@ func (s *snapshot) heldAddrs() map[model.NetworkID][]netip.Addr {
 			held[v.Network] = append(held[v.Network], v.Addr)
 		}
 	}
-	if i := slices.IndexFunc(s.networks, func(n model.Network) bool { return n.Spec.Ingress }); i >= 0 {
+	if i := slices.IndexFunc(s.networks, func(n ops.Network) bool { return n.Spec.Ingress }); i >= 0 {
 		for _, n := range s.nodes {
 			add(s.networks[i].ID, n.Ingress)
 		}
@@ -187,12 +188,10 @@ func (s *snapshot) heldAddrs() map[model.NetworkID][]netip.Addr {
 	return held
 }
 
-func networkOf(n model.Network, held []netip.Addr, fs findings) object {
-	h, subnets := health{level: good, state: "ready"}, []object{}
-	room := ipam.RoomAmong(n, held)
-	if !n.Allocated() {
-		h = health{level: busy, state: "pending"}
-	}
+// network has the protections internal and encrypted only while no change of them is under way.
+func (s *snapshot) network(n ops.Network, held []netip.Addr, fs findings) object {
+	h, subnets := networkHealth(n, s.encrypts), []object{}
+	room := ipam.RoomAmong(n.Network, held)
 	for _, sub := range n.Subnets {
 		used, free := ipam.Usage(sub, held)
 		subnets = append(subnets, object{
@@ -202,8 +201,8 @@ func networkOf(n model.Network, held []netip.Addr, fs findings) object {
 	}
 	return fs.judge("network", short(n.ID), h).addTo(object{
 		"name": n.Spec.Name, "driver": n.Spec.Driver, "vni": uint32(n.VNI), "subnets": subnets,
-		"ingress": n.Spec.Ingress, "internal": n.Spec.Internal, "attachable": n.Spec.Attachable,
-		"encrypted": n.Encrypted, "multicast": n.Spec.Multicast, "used": room.Used, "free": room.Free,
+		"ingress": n.Spec.Ingress, "internal": n.Spec.Internal && !n.Closing, "attachable": n.Spec.Attachable,
+		"encrypted": n.Encrypted && !n.Switching, "multicast": n.Spec.Multicast, "used": room.Used, "free": room.Free,
 	})
 }
 

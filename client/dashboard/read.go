@@ -27,10 +27,11 @@ type snapshot struct {
 	id        string
 	epoch     uint64
 	revision  uint64
+	encrypts  bool      // all overlay networks
 	asOf      time.Time // if not zero, the manager has no quorum, and its state is from this time
 	managers  []*pb.ManagerStatus
 	nodes     []model.Node
-	networks  []model.Network
+	networks  []ops.Network
 	services  []serviceWithStatus
 	floating  []model.FloatingAddress
 	tasks     []model.Task
@@ -65,10 +66,11 @@ func (a api) read(ctx context.Context, last *snapshot, onSilence func()) (*snaps
 	g.Go(func() error {
 		c, err := a.control.GetCluster(ctx, &pb.GetClusterRequest{})
 		s.id, s.epoch = c.GetId(), c.GetEpoch()
+		s.encrypts = c.GetSpec().GetEncryption().GetAll()
 		return err
 	})
 	g.Go(func() (err error) { s.nodes, err = a.nodes(ctx); return err })
-	g.Go(func() (err error) { s.networks, err = a.networks(ctx); return err })
+	g.Go(func() (err error) { s.networks, err = ops.ClusterNetworks(ctx, a.control, nil); return err })
 	g.Go(func() (err error) { s.services, err = a.services(ctx); return err })
 	g.Go(func() (err error) { s.floating, err = ops.ListFloatingAddresses(ctx, a.control); return err })
 	if err := g.Wait(); err != nil {
@@ -83,14 +85,6 @@ func (a api) nodes(ctx context.Context) ([]model.Node, error) {
 		return nil, err
 	}
 	return decodeAll(r.GetNodes(), wire.NodeFromProto)
-}
-
-func (a api) networks(ctx context.Context) ([]model.Network, error) {
-	r, err := a.control.ListNetworks(ctx, &pb.ListNetworksRequest{})
-	if err != nil {
-		return nil, err
-	}
-	return decodeAll(r.GetNetworks(), wire.NetworkFromProto)
 }
 
 func (a api) services(ctx context.Context) ([]serviceWithStatus, error) {

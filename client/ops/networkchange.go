@@ -94,14 +94,17 @@ func changeNotes(ctx context.Context, control pb.ControlClient, ids []model.Netw
 	if len(ids) > 0 {
 		anyOf = Meaning(ids...)
 	}
-	var set NetworkSet
-	if err := set.addOfCluster(ctx, control, anyOf); err != nil {
+	networks, err := ClusterNetworks(ctx, control, anyOf)
+	if err != nil {
 		return nil, err
 	}
-	for _, n := range set.All {
+	for _, n := range networks {
 		if n.Changing && (len(ids) == 0 || slices.Contains(ids, n.ID)) {
-			notes = append(notes, strings.Join(n.Notes(), "; "))
+			notes = append(notes, n.JoinedNotes())
 		}
 	}
 	return notes, nil
 }
+
+// JoinedNotes returns the managers' notes in one line. They say what a change of the network waits for.
+func (n Network) JoinedNotes() string { return strings.Join(n.Notes(), "; ") }

@@ -90,6 +90,13 @@ func (c Client) NodeNetworks(ctx context.Context) (set NetworkSet, _ error) {
 	return set, err
 }
 
+// ClusterNetworks reads the selected networks of the cluster, with the managers' notes about them.
+func ClusterNetworks(ctx context.Context, control pb.ControlClient, anyOf *pb.Selector) ([]Network, error) {
+	var set NetworkSet
+	err := set.addOfCluster(ctx, control, anyOf)
+	return set.All, err
+}
+
 func (s *NetworkSet) addOfCluster(ctx context.Context, control pb.ControlClient, anyOf *pb.Selector) error {
 	list, statuses, err := listNetworks(ctx, control, anyOf)
 	return cmp.Or(err, s.add(list, false, statuses))

@@ -13,7 +13,7 @@ import (
 
 // ShouldEncrypt reports whether a network is encrypted once its change has ended.
 func (s *State) ShouldEncrypt(n model.Network) bool {
-	return n.Spec.Encrypted || s.cluster.v.Spec.Encryption.All && !n.Spec.LAN
+	return n.WantsEncryption(s.cluster.v.Spec.Encryption.All)
 }
 
 // NetworkAwaits returns what keeps a changing network from its next step, or "". It completes "waits for".

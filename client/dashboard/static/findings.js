@@ -36,7 +36,7 @@ export function findingsOf(o) {
   const own = findings().filter((f) => f.about === o.kind && f.object === o.id);
   const level = (f) => (f.wrong ? "failed" : o.kind === "node" ? "idle" : "warning");
   return [
-    o.message && !own[0]?.wrong && h(`p.banner.${o.level}`, o.message),
+    o.message && !own[0]?.wrong && h(`p.banner.${o.level === "good" ? "idle" : o.level}`, withCode(o.message)),
     own.map((f) => h(`div.banner.${level(f)}`, h("h3.note", f.wrong ? "Problem: " : "Note: ", f.check), text(f))),
   ];
 }

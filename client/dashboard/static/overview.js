@@ -6,7 +6,7 @@ import { map } from "./map.js";
 import { all, events, get, outage, setting, tasksOf } from "./model.js";
 import {
   badge, blocks, card, count, empty, eventList, href, limited, link, meter, mono, number, onMap, portText, role,
-  severity, spaced, sum, table, worstFirst,
+  severity, spaced, sum, table, withCode, worstFirst,
 } from "./parts.js";
 import { nodeGauges, serviceUsage } from "./usage.js";
 import { volumeCard } from "./volumes.js";
@@ -151,8 +151,12 @@ function nodes(search) {
 
 function networks(search) {
   const found = all("network").filter((n) => search.matches(n, n.vni, n.subnets.map((s) => s.prefix)));
+  found.sort((a, b) => (b.level === "busy") - (a.level === "busy")); // a change must not hide behind "Show more"
   return listCard("Networks", "network", found, 10, (shown) => table(shown, {
-    Name: (n) => spaced(link(n), n.internal && h("span.tag", "internal"), severity(n) > 0 && badge(n)),
+    Name: (n) => [
+      spaced(link(n), ["internal", "encrypted"].map((key) => n[key] && h("span.tag", key)), n.level !== "good" && badge(n)),
+      n.message && h("div.detail", { title: n.message }, withCode(n.message)),
+    ],
     Addresses: (n) => n.subnets.length > 0 && h("span.gauge",
       meter(severity(n) ? n.level : "busy", n.used, n.used + n.free, "Used"), `${number(n.free)} free`),
     Subnets: (n) => spaced(n.subnets.map((s) => mono(s.prefix))),
