@@ -5,7 +5,9 @@ import (
 	"context"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/types/known/timestamppb"
 
@@ -108,10 +110,24 @@ func userOf(e *pb.Event) string {
 	return cmp.Or(name, origin.GetFrom(), "a user") + " on " + origin.GetVia()
 }
 
-// plainSettings begin the names of the settings whose values the page may show. Others may contain secrets.
-var plainSettings = []string{
-	"Availability", "Name", "Replicas", "Revoked", "Role", "Rollback.", "Task.Resources.", "Task.Restart.",
-	"TaskHistory", "Update.",
+// plainSettings are the settings, or groups of them, whose texts the page may show. Others may contain secrets.
+var plainSettings = strings.Fields(`AddrPools Affinity AllowFrom AllowTo Availability Balance Constraints Encryption
+	EndpointMode IPAM IPs Interface Mode Name Networks Ports Prefer Role Rollback Update
+	Task.Container.Pull Task.DNS Task.Hostname Task.NetworkMode Task.Placement Task.Resources Task.Restart
+	Task.StopSignal Task.Ulimits Task.User`)
+
+// isPlain reports whether the page may show the values of a change. Switches, numbers and durations need no entry in
+// plainSettings, unless they are the values of labels, options or variables.
+func isPlain(c *pb.FieldChange) bool {
+	covers := func(setting string) bool { return strings.HasPrefix(c.GetField()+".", setting+".") }
+	hasKey := strings.Contains(c.GetField(), "[")
+	return !hasKey && (slices.ContainsFunc(plainSettings, covers) || isScalar(c.GetOld()) && isScalar(c.GetNew()))
+}
+
+func isScalar(value string) bool {
+	_, notNumber := strconv.ParseInt(value, 10, 64)
+	_, notDuration := time.ParseDuration(value)
+	return value == "" || value == "true" || value == "false" || notNumber == nil || notDuration == nil
 }
 
 func changesOf(e *pb.Event) string {
@@ -122,7 +138,7 @@ func changesOf(e *pb.Event) string {
 			continue
 		}
 		text, _, _ := strings.Cut(c.GetField(), "[")
-		if slices.ContainsFunc(plainSettings, func(prefix string) bool { return strings.HasPrefix(text, prefix) }) {
+		if isPlain(c) {
 			text += " " + cmp.Or(c.GetOld(), "none") + " → " + cmp.Or(c.GetNew(), "none")
 		}
 		texts = append(texts, strings.TrimPrefix(strings.TrimPrefix(text, "Task."), "Container."))

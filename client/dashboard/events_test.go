@@ -35,3 +35,23 @@ func TestEventNamesItsUser(t *testing.T) {
 		}
 	}
 }
+
+func TestEventHasTheValuesThatAreNoSecrets(t *testing.T) {
+	for _, tc := range []struct{ field, before, after, want string }{
+		{"Encrypted", "true", "false", "Encrypted true → false"},
+		{"Ports", "", "[{Target=80}]", "Ports none → [{Target=80}]"},
+		{"DownAfter", "15s", "1h0m0s", "DownAfter 15s → 1h0m0s"},
+		{"Task.Health.Retries", "3", "5", "Health.Retries 3 → 5"},
+		{"Task.Placement.Constraints", "[a==b]", "", "Placement.Constraints [a==b] → none"},
+		{"Labels[pin]", "1234", "5678", "Labels"},
+		{"Options[password]", "", "true", "Options"},
+		{"Task.Command", "[1234]", "[5678]", "Command"},
+		{"Task.Health.HTTPPath", "", "/?token=1", "Health.HTTPPath"},
+		{"NameOfALaterRelease", "a", "b", "NameOfALaterRelease"},
+	} {
+		e := &pb.Event{Changes: []*pb.FieldChange{{Field: tc.field, Old: tc.before, New: tc.after}}}
+		if got := changesOf(e); got != tc.want {
+			t.Errorf("got %q, want %q", got, tc.want)
+		}
+	}
+}
