@@ -111,7 +111,7 @@ func (c *fakeManagers) setFlows(lines string, gaps ...string) {
 
 func orBusy[T any](answer *T) (*T, error) {
 	if answer == nil {
-		return nil, status.Error(codes.Unavailable, "the manager is busy")
+		return nil, status.Error(codes.ResourceExhausted, "the manager is busy")
 	}
 	return answer, nil
 }

@@ -169,8 +169,7 @@ func TestE2EDashboard(t *testing.T) {
 	searchesByKeyboard(b)
 	showsFailures(c, b)
 
-	c.stopDaemon("n2")
-	b.shows("#outage", "No quorum")
+	keepsTheMapWithoutQuorum(c, b)
 	b.shows("#services", "web")
 	c.stopDaemon("n1")
 	b.shows("#outage", "Cluster unavailable")
@@ -182,6 +181,19 @@ func TestE2EDashboard(t *testing.T) {
 	command.stop()
 	b.shows("#outage", "Connection lost")
 	b.stayedAt(url)
+}
+
+// keepsTheMapWithoutQuorum stops n2, the second of three managers. Only that node has counted the connection to db.
+func keepsTheMapWithoutQuorum(c cluster, b *browser) {
+	b.screen(1360, 900, "light")
+	b.click("nav a:last-child")
+	b.shows(".drawing", "db")
+	c.stopDaemon("n2")
+	b.shows("#outage", "No quorum")
+	b.shows("#map", "db .* These flows are old: this manager has no quorum.$")
+	b.await(`$(".box[title=db]") != null && getComputedStyle($("#map")).filter == "grayscale(1)"`)
+	b.picture("outage")
+	b.click("nav a")
 }
 
 func tracesByMouse(b *browser) {

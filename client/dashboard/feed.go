@@ -34,7 +34,8 @@ type feed struct {
 	wake    chan struct{}
 	objects tables // of the last read; used only by run
 
-	volumesStale atomic.Bool // set if the volumes may have changed since their last list began
+	lastFlows    *pb.FlowReport // used only by followFlows, which begins again after an outage
+	volumesStale atomic.Bool    // set if the volumes may have changed since their last list began
 
 	mu      sync.Mutex
 	events  series.History[*pb.Event]

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc/status"
-
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -35,7 +33,7 @@ func (a api) examine(ctx context.Context) findings {
 	ctx, cancel := context.WithTimeout(ctx, examineTimeout)
 	defer cancel()
 	r, err := a.diagnosis.Examine(ctx, &pb.ExamineRequest{Cached: true})
-	out := findings{missing: status.Convert(err).Message()}
+	out := findings{missing: explain(err)}
 	for _, f := range r.GetFindings() {
 		if f.GetVerdict() != "ok" {
 			out.list = append(out.list, finding{

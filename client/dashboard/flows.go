@@ -2,14 +2,17 @@ package dashboard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"time"
 
-	"google.golang.org/grpc/status"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
 	"github.com/swarmnet/swarmnet/doctor/flows"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // flowsEvery is the least pause between two reads of the flows. Each read asks all nodes.
@@ -17,27 +20,43 @@ const flowsEvery = 3 * time.Second
 
 // followFlows reads the flows until ctx ends. After an error, the page keeps the last ones.
 func (f *feed) followFlows(ctx context.Context) {
-	var last *pb.FlowReport
 	for {
 		start := time.Now()
-		call, cancel := context.WithTimeout(ctx, readTimeout)
-		r, err := f.api.diagnosis.ListFlows(call, &pb.ListFlowsRequest{ByService: true})
-		cancel()
+		r, err := f.api.flows(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if err == nil {
-			last = r
+			f.lastFlows = r
 		}
-		t := flowTables(last, err)
+		t := flowTables(f.lastFlows, err)
 		f.update(func() { f.flows = t })
 		sleep(ctx, max(flowsEvery, 2*time.Since(start)), nil)
 	}
 }
 
+var errNoQuorum = errors.New("this manager has no quorum")
+
+// flows reads the flows of the last hour. It fails without a quorum, because the manager then reaches few nodes or
+// none, and their flows would replace a complete map.
+func (a api) flows(ctx context.Context) (*pb.FlowReport, error) {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	r, err := a.diagnosis.ListFlows(ctx, &pb.ListFlowsRequest{ByService: true})
+	if len(r.GetGaps()) == 0 {
+		return r, err
+	}
+	var header metadata.MD
+	_, err = a.control.GetCluster(wire.AcceptOld(ctx), &pb.GetClusterRequest{}, grpc.Header(&header))
+	if _, isOld := wire.OldAsOf(header); isOld {
+		return nil, errNoQuorum
+	}
+	return r, err
+}
+
 func flowTables(r *pb.FlowReport, err error) tables {
 	t := tables{}
-	t.put("traffic", "self", object{"missing": status.Convert(err).Message(), "gaps": append([]string{}, r.GetGaps()...)})
+	t.put("traffic", "self", object{"missing": explain(err), "gaps": append([]string{}, r.GetGaps()...)})
 	byID := map[string]object{}
 	for _, f := range r.GetFlows() {
 		from, to := partyKey(f.GetFrom(), "clients"), partyKey(f.GetTo(), "servers")

@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"google.golang.org/grpc/status"
-
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -22,7 +20,7 @@ func (f *feed) followUsage(ctx context.Context) {
 			return
 		}
 		t := usageTables(r.GetNodes())
-		t.put("usage", "self", object{"missing": status.Convert(err).Message()})
+		t.put("usage", "self", object{"missing": explain(err)})
 		f.update(func() { f.usage = t })
 		sleep(ctx, usagePause+time.Duration(len(r.GetNodes()))*pausePerNode, nil)
 	}

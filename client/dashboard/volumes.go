@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"google.golang.org/grpc/status"
-
 	"github.com/swarmnet/swarmnet/client/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -61,7 +59,7 @@ func (f *feed) followVolumes(ctx context.Context) {
 			f.update(func() { f.volumes.list, f.volumes.listed, f.volumes.missing = list, time.Now(), "" })
 		default:
 			f.volumesStale.Store(true)
-			f.update(func() { f.volumes.missing = status.Convert(err).Message() })
+			f.update(func() { f.volumes.missing = explain(err) })
 		}
 		sleep(ctx, time.Duration(len(list))*pausePerVolume, nil)
 	}

@@ -30,7 +30,8 @@ export function map(search) {
   return h("section.card", { id: "map", key: "map", "aria-label": "Map" },
     toolbar(filters),
     !traffic ? empty("Asking the nodes…") : boxes.length > 0 ? drawing(current)
-      : !traffic.missing && empty(filtered ? "No connection matches." : "No connections in the last hour."),
+      : !traffic.missing && empty(filtered ? "No connection matches."
+        : traffic.gaps.length > 0 ? "No connections are known." : "No connections in the last hour."),
     shelf("rest", `${rest.length} more, not drawn`, rest, (b) => goTo({ around: b.key })),
     traffic && shelf("quiet", filters.failed ? "Other problems" : "No connections seen", quiet,
       (p) => ({ href: href(p.object), title: p.object.state })),
