@@ -138,7 +138,8 @@ func belowSecret(secret string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		first, _, slash := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 		if !slash || subtle.ConstantTimeCompare([]byte(first), []byte(secret)) != 1 {
-			http.Error(w, "open the whole address that `swarmnet dashboard` has printed", http.StatusForbidden)
+			http.Error(w, "the dashboard was restarted, or this address is incomplete: "+
+				"open the new address that its command has printed", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)

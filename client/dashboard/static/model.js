@@ -6,6 +6,7 @@ export const retryAfter = 1000; // ms
 let tables = Object.create(null);
 let cache = new Map(); // lists and indexes, until the next change
 export let connection = "connecting"; // or "open" or "lost"
+let refusal; // the reason, while the server refuses the stream
 
 // changed has the page drawn again.
 export const changed = () => dispatchEvent(new Event("changed"));
@@ -76,6 +77,7 @@ export function connect() {
     if (data === "{}") return;
     if (fresh) tables = Object.create(null);
     fresh = false;
+    refusal = null;
     apply(JSON.parse(data));
     setConnection("open");
   };
@@ -87,9 +89,22 @@ function disconnect() {
 }
 
 function lost() {
+  if (source.readyState === EventSource.CLOSED) askForRefusal(); // the server has answered with an error
+  else refusal = null;
   disconnect();
   timer = setTimeout(connect, retryAfter);
   setConnection("lost");
+}
+
+// askForRefusal requests the page itself, because an EventSource shows neither the status nor the text of an error.
+async function askForRefusal() {
+  try {
+    const response = await fetch(".");
+    refusal = response.status === 403 && (await response.text()).trim();
+  } catch {
+    refusal = null;
+  }
+  changed();
 }
 
 function setConnection(state) {
@@ -101,8 +116,12 @@ function setConnection(state) {
 export function outage() {
   const error = get("feed", "self")?.error;
   const asOf = get("cluster", "self")?.asOf;
+  if (connection === "lost" && refusal) return { title: "Access refused", text: refusal };
   if (connection === "lost") {
-    return { title: "Connection lost", text: "The dashboard's server does not answer. Trying again." };
+    const hasSecret = location.pathname !== "/"; // then a new server may also have another port
+    const text = "The dashboard's server does not answer. Trying again." +
+      (hasSecret ? " If its command was restarted, open the new address that it has printed." : "");
+    return { title: "Connection lost", text };
   }
   if (error) return { title: "Cluster unavailable", text: error };
   if (asOf) {
