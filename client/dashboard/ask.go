@@ -7,67 +7,66 @@ import (
 	"net/http"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/doctor/trace"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // trace answers with the path of a packet from a task.
 func (a api) trace(w http.ResponseWriter, r *http.Request) {
-	req := &pb.TraceTaskRequest{Task: r.URL.Query().Get("from"), To: r.URL.Query().Get("to")}
-	if err := a.checkTarget(r.Context(), req.GetTo()); err != nil {
-		reply(w, r, nil, err)
-		return
-	}
-	result, err := a.diagnosis.TraceTask(r.Context(), req)
+	result, err := a.traceInCluster(r.Context(), r.URL.Query().Get("from"), r.URL.Query().Get("to"))
 	reply(w, r, result, err)
 }
 
-// checkTarget refuses destinations outside the cluster, so that readers of the page cannot probe other hosts from a
-// task. A published port has no host.
-func (a api) checkTarget(ctx context.Context, to string) error {
+// traceInCluster refuses destinations outside the cluster, so that readers of the page cannot probe other hosts from a
+// task. Only the task's node knows what a name means to it, so a dry run decides.
+func (a api) traceInCluster(ctx context.Context, from, to string) (*pb.TraceResult, error) {
 	host, err := trace.TargetHost(to)
 	if err != nil {
-		return status.Error(codes.InvalidArgument, err.Error())
+		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
-	if host == "" {
-		return nil
+	isKnown, err := a.isOnNetwork(ctx, host)
+	if err != nil {
+		return nil, err
 	}
-	if ours, err := a.inCluster(ctx, host); ours || err != nil {
-		return err
+	if !isKnown && host != "" { // a published port has no host
+		dryRun, err := a.diagnosis.TraceTask(ctx, &pb.TraceTaskRequest{Task: from, To: trace.DryRunTarget(to)})
+		if err != nil {
+			return nil, err
+		}
+		switch trace.KindOfTarget(ordered.Map(dryRun.GetSteps(), stepOf)) {
+		case trace.Unresolved: // a second lookup might get an external address
+			return dryRun, nil
+		case trace.Other:
+			return nil, status.Errorf(codes.InvalidArgument, "%q is not a service, a task or an address of the cluster: "+
+				"for other destinations, run `swarmnet trace`", host)
+		case trace.InCluster:
+		}
 	}
-	return status.Errorf(codes.InvalidArgument, "%q is not a service or an address on a network of the cluster: "+
-		"for other destinations, run `swarmnet trace` on the task's node", host)
+	return a.diagnosis.TraceTask(ctx, &pb.TraceTaskRequest{Task: from, To: to})
 }
 
-func (a api) inCluster(ctx context.Context, host string) (bool, error) {
-	addr, err := netip.ParseAddr(host)
-	if err != nil {
-		r, err := a.control.ListServices(ctx, &pb.ListServicesRequest{})
-		isHost := func(name string) bool { return strings.EqualFold(name, host) || strings.EqualFold("tasks."+name, host) }
-		for _, s := range r.GetServices() {
-			hasAlias := func(a *pb.NetworkAttachment) bool { return slices.ContainsFunc(a.GetAliases(), isHost) }
-			if isHost(s.GetSpec().GetName()) || slices.ContainsFunc(s.GetSpec().GetNetworks(), hasAlias) {
-				return true, nil
-			}
-		}
-		return false, err
+func stepOf(s *pb.TraceStep) trace.Step {
+	return trace.Step{Step: s.GetStep(), Verdict: trace.Verdict(s.GetVerdict()), Found: s.GetFound()}
+}
+
+// isOnNetwork reports whether host is an address in a subnet of the cluster.
+func (a api) isOnNetwork(ctx context.Context, host string) (bool, error) {
+	addr, notAddr := netip.ParseAddr(host)
+	if notAddr != nil {
+		return false, nil
 	}
 	networks, err := ops.ClusterNetworks(ctx, a.control, nil)
-	for _, n := range networks {
-		for _, sub := range n.Subnets {
-			if sub.Prefix.Contains(addr) {
-				return true, nil
-			}
-		}
-	}
-	return false, err
+	return slices.ContainsFunc(networks, func(n ops.Network) bool {
+		_, has := n.SubnetOf(addr)
+		return has
+	}), err
 }
 
 // diff answers with the differences between a node's kernel and its desired state, as lines.

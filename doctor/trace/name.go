@@ -22,7 +22,7 @@ func (t *tracer) name(name string) {
 	got, err := t.probe.Resolve(t.ctx, t.stack, name)
 	switch {
 	case !known && err == nil && len(got) > 0:
-		if t.ok("name", fmt.Sprintf("%s is an external name: the upstream DNS servers answer %s", name, list(got))) {
+		if t.ok("name", name+isExternalName+": the upstream DNS servers answer "+list(got)) {
 			t.address(got[0])
 		}
 	case !known && t.byShortName(name):

@@ -6,7 +6,7 @@ import { partOfMap } from "./map.js";
 import { all, changed, events, get, outage, request, tasksOf } from "./model.js";
 import {
   badge, blocks, count, date, empty, eventList, hostPort, limited, link, mono, number, onMap, portText, role, section,
-  spaced, table, worstFirst,
+  spaced, table, withCode, worstFirst,
 } from "./parts.js";
 import { flows, party, trafficOf } from "./traffic.js";
 import { nodeUsage, serviceUsage } from "./usage.js";
@@ -58,7 +58,7 @@ function answer(about, show) {
   const q = question;
   return h("div", { id: "answer", "aria-live": "polite" }, q.about === about.id && [
     h("p.dim", q.title),
-    q.error ? h("p.banner.failed", q.error) : q.answer ? show(q.answer) : empty("Asking the node…"),
+    q.error ? h("p.banner.failed", withCode(q.error)) : q.answer ? show(q.answer) : empty("Asking the node…"),
   ]);
 }
 
@@ -153,7 +153,7 @@ function step(s) {
   return h("li",
     badge({ level: { ok: "good", note: "warning" }[s.verdict] ?? "failed", state: s.verdict }),
     h("b", s.step),
-    h("div", s.found, s.why && h("p.dim", s.why)));
+    h("div", s.found, s.why && h("p.dim", withCode(s.why))));
 }
 
 function taskTable(title, owner, tasks, columns) {
