@@ -5,8 +5,8 @@ import { findingsOf } from "./findings.js";
 import { partOfMap } from "./map.js";
 import { all, changed, events, get, outage, request, tasksOf } from "./model.js";
 import {
-  badge, blocks, count, date, empty, eventList, hostPort, limited, link, mono, number, onMap, portText, role, section,
-  spaced, table, withCode, worstFirst,
+  badge, blocks, count, date, empty, eventList, hostPort, limited, link, mono, number, onMap, optionsOf, portText, role,
+  section, spaced, table, withCode, worstFirst,
 } from "./parts.js";
 import { flows, party, trafficOf } from "./traffic.js";
 import { nodeUsage, serviceUsage } from "./usage.js";
@@ -230,7 +230,7 @@ function network(n) {
     facts({
       Driver: n.driver,
       VNI: mono(n.vni),
-      Options: ["ingress", "internal", "attachable", "encrypted", "multicast"].filter((key) => n[key]).join(", "),
+      Options: optionsOf(n).join(", "),
       Services: services.length > 0 && spaced(services.map(link)),
     }),
     section("Subnets", table(n.subnets, {

@@ -61,7 +61,8 @@ const ends = (link) => [partyOf(link.from), partyOf(link.to)];
 // number of arrows without room.
 export function graph({ search, around, failed }) {
   const inside = (p) => !around || p.key === around || p.group?.key === around;
-  const found = (p, ...more) => search.has(p.name, p.group?.name, p.object?.state, p.object?.ips, more);
+  const found = (p, ...more) => search.has(p.name, p.group?.name, p.object?.state, p.object?.ips, more,
+    p.object?.networks?.map((n) => n.vips));
   const chosen = (p) => inside(p) && found(p);
   const links = [...all("flow"), ...publications()].filter((l) => (!failed || hasFailed(l)) &&
     ends(l).some(inside) && ends(l).some((p) => found(p, l.port, verdictOf(l).state)));

@@ -5,9 +5,10 @@ import { expiryNotes, problemList } from "./findings.js";
 import { map } from "./map.js";
 import { all, events, get, outage, setting, tasksOf } from "./model.js";
 import {
-  badge, blocks, card, count, empty, eventList, href, limited, link, meter, mono, number, onMap, portText, role,
-  severity, spaced, sum, table, withCode, worstFirst,
+  badge, blocks, card, count, empty, eventList, href, limited, link, meter, mono, number, onMap, optionsOf, portText,
+  role, severity, spaced, sum, table, withCode, worstFirst,
 } from "./parts.js";
+import { searchFor } from "./search.js";
 import { nodeGauges, serviceUsage } from "./usage.js";
 import { volumeCard } from "./volumes.js";
 
@@ -32,21 +33,6 @@ export function overview(query) {
   ];
 }
 
-// searchFor returns the tests for a query. An object matches if it has each word of the query.
-function searchFor(query) {
-  const words = query.toLowerCase().split(/\s+/).filter(Boolean);
-  const has = (...texts) => words.every((word) => texts.flat(2).join(" ").toLowerCase().includes(word));
-  // Random ids contain many short words, so only the beginning of an id counts.
-  const hasID = (o) => words[0].length >= 6 && o.id.startsWith(words[0].slice(0, o.id.length));
-  const matches = (o, ...texts) => has(o.name, o.state, ...texts) || hasID(o);
-  return {
-    words,
-    has,
-    matches,
-    task: (t) => !t.ended && matches(t, get("node", t.node)?.name, Object.values(t.addrs)),
-  };
-}
-
 // listCard shows the objects of a kind that the search has found, those with problems first.
 function listCard(title, kind, found, limit, show) {
   const total = all(kind).length;
@@ -57,7 +43,8 @@ function listCard(title, kind, found, limit, show) {
 
 // eventCard folds each series of tasks, so that a crash loop hides nothing. A search and the details have all events.
 function eventCard(search) {
-  const shown = (e) => (search.words.length > 0 ? search.has(e.kind, e.name, e.verb, e.detail, e.by) : !e.folded);
+  const found = (e) => search.has(e.kind, e.name, e.verb, e.detail, e.by) || search.isID(e.object);
+  const shown = (e) => (search.words.length > 0 ? found(e) : !e.folded);
   return card("Events", "", eventList("events", events().filter(shown)));
 }
 
@@ -93,7 +80,7 @@ function services(search) {
   const networksOf = (s) => s.networks.map((n) => get("network", n.id));
   const found = all("service").filter((s) =>
     search.matches(s, s.ports.map(portText), s.networks.map((n) => [n.vips, n.aliases].flat()),
-      networksOf(s).map((n) => n?.name), s.networkMode) ||
+      networksOf(s).map((n) => n?.name), s.networkMode, s.mode, search.dnsNames(s)) ||
     search.has(s.stack) || search.has(s.image) || tasksOf(s).some(search.task));
   const port = (p) => all("node").some((n) => blocks(n, p))
     ? h("span.badge.mono.warning", { title: "Not published on every node" }, portText(p))
@@ -124,7 +111,7 @@ function addresses(search) {
 function nodes(search) {
   const tasks = new Map();
   for (const n of all("node")) {
-    const whole = search.matches(n, n.addr, n.role, role(n), n.conditions?.map((c) => c.part));
+    const whole = search.matches(n, n.addr, n.availability, n.role, role(n), n.conditions?.map((c) => c.part));
     const found = tasksOf(n).filter((t) => (whole ? !t.ended : search.task(t)));
     if (whole || found.length > 0) tasks.set(n, found);
   }
@@ -150,7 +137,8 @@ function nodes(search) {
 }
 
 function networks(search) {
-  const found = all("network").filter((n) => search.matches(n, n.vni, n.subnets.map((s) => s.prefix)));
+  const found = all("network").filter((n) =>
+    search.matches(n, n.vni, n.driver, optionsOf(n), n.subnets.map((s) => [s.prefix, s.gateway])));
   found.sort((a, b) => (b.level === "busy") - (a.level === "busy")); // a change must not hide behind "Show more"
   return listCard("Networks", "network", found, 10, (shown) => table(shown, {
     Name: (n) => [

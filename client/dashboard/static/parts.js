@@ -23,6 +23,8 @@ export const mono = (text) => h("span.mono", text);
 export const spaced = (...items) => h("span.spaced", items);
 export const empty = (text) => h("p.empty", text);
 export const role = (node) => (node.leader ? "leader" : node.role);
+export const optionsOf = (network) =>
+  ["ingress", "internal", "attachable", "encrypted", "multicast"].filter((key) => network[key]);
 
 export const section = (title, ...content) => h("section", { key: title }, h("h3", title), content);
 
