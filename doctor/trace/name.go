@@ -65,17 +65,23 @@ func oneOfEach(addrs []netip.Addr) []netip.Addr {
 // byShortName traces the path to a task by its name without the id, which is shown in tables but does not resolve. It
 // returns false if there is no such task.
 func (t *tracer) byShortName(name string) bool {
+	var named []model.PeerEndpoint
 	for _, id := range sorted(t.set.Endpoints) {
 		ep := t.set.Endpoints[id]
-		if ep.Service == "" || len(ep.Addrs) == 0 || t.set.Networks[ep.Network].Spec.Ingress || !strings.EqualFold(short(ep.TaskName), name) {
-			continue
+		isReachable := ep.Service != "" && len(ep.Addrs) > 0 && !t.set.Networks[ep.Network].Spec.Ingress
+		if isReachable && strings.EqualFold(short(ep.TaskName), name) {
+			named = append(named, ep)
 		}
-		if t.note("name", name+" is "+addrsOf(ep), "it does not resolve: the task's name is "+ep.TaskName) {
-			t.address(ep.Addrs[0].Addr())
-		}
-		return true
 	}
-	return false
+	if len(named) == 0 {
+		return false
+	}
+	shared := slices.IndexFunc(named, func(ep model.PeerEndpoint) bool { return slices.Contains(t.networks, ep.Network) })
+	ep := named[max(shared, 0)]
+	if t.note("name", name+" is "+addrsOf(ep), "it does not resolve: the task's name is "+ep.TaskName) {
+		t.address(ep.Addrs[0].Addr())
+	}
+	return true
 }
 
 func list(addrs []netip.Addr) string {

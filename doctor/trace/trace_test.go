@@ -136,6 +136,11 @@ func TestTraceSteps(t *testing.T) {
 		{"by the virtual IP", "box", "10.0.1.2:80", nil, "from vip endpoint node probe endpoint node vtep probe probe", ""},
 		{"a task's address", "box", "10.0.1.4", nil, "from endpoint node vtep probe", "10.0.1.4 answers"},
 		{"a sandbox's name elsewhere", "box", "far", func(_ *Input, f *fake) { f.resolve = map[string]any{"far": []string{"10.0.1.11"}} }, "from name endpoint node vtep probe", ""},
+		{"a slot with a further network", "box", "web.1:80", func(in *Input, _ *fake) {
+			ep := in.Set.Endpoints[model.EndpointID(model.DeriveID("web", "1"))]
+			ep.ID, ep.Network, ep.Addrs = "0", "back", []netip.Prefix{netip.MustParsePrefix("10.0.2.9/24")}
+			in.Set.Endpoints[ep.ID] = ep
+		}, "from name? endpoint node probe", "10.0.1.3:80"},
 		{"the gateway", "box", "10.0.1.1", nil, "from address probe", ""},
 		{"the gateway of another bridge", "box", "172.29.0.1:5432", nil, "from address probe", ""},
 		{"outside", "box", "198.51.100.7:443", nil, "from route probe", ""},
