@@ -62,14 +62,15 @@ func oneOfEach(addrs []netip.Addr) []netip.Addr {
 	return out
 }
 
-// byShortName traces the path to a task by its name without the id, which is shown in tables but does not resolve. It
-// returns false if there is no such task.
+// byShortName traces the path to a task by its name with a short id or none. Tables show such names, but they do not
+// resolve. It returns false if there is no such task.
 func (t *tracer) byShortName(name string) bool {
 	var named []model.PeerEndpoint
 	for _, id := range sorted(t.set.Endpoints) {
 		ep := t.set.Endpoints[id]
 		isReachable := ep.Service != "" && len(ep.Addrs) > 0 && !t.set.Networks[ep.Network].Spec.Ingress
-		if isReachable && strings.EqualFold(short(ep.TaskName), name) {
+		slot := short(ep.TaskName)
+		if isReachable && (strings.EqualFold(slot, name) || strings.EqualFold(slot+"."+model.ShortID(ep.Task), name)) {
 			named = append(named, ep)
 		}
 	}

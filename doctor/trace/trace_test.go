@@ -141,6 +141,7 @@ func TestTraceSteps(t *testing.T) {
 			ep.ID, ep.Network, ep.Addrs = "0", "back", []netip.Prefix{netip.MustParsePrefix("10.0.2.9/24")}
 			in.Set.Endpoints[ep.ID] = ep
 		}, "from name? endpoint node probe", "10.0.1.3:80"},
+		{"a task as flows name it", "box", "web.1." + model.ShortID(model.DeriveID("web", "1")), nil, "from name? endpoint node probe", "10.0.1.3"},
 		{"the gateway", "box", "10.0.1.1", nil, "from address probe", ""},
 		{"the gateway of another bridge", "box", "172.29.0.1:5432", nil, "from address probe", ""},
 		{"outside", "box", "198.51.100.7:443", nil, "from route probe", ""},
