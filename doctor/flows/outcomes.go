@@ -118,6 +118,9 @@ func (h *History) readOutcomes(sandbox model.TaskID, list []tally.Counter, n *Na
 		if slices.Contains(h.probes, probe{sandbox, to.Port()}) {
 			more.resets, silences = count{}, count{}
 			t.Open, t.Waiting = 0, 0
+			if more.accepts.N > 1 { // one has answered the SYN probe that precedes the trace's connection
+				more.accepts.N--
+			}
 		}
 		t.noteFailures(more, silences)
 		k, failed := n.outcomeKey(sandbox, to, t)

@@ -98,6 +98,16 @@ func TestADestinationFailsUntilItAnswersOrIsLeftAlone(t *testing.T) {
 	n.fails("")
 }
 
+func TestTheSYNProbeOfATraceIsNoAnsweredConnection(t *testing.T) {
+	n := newNode(t)
+	defer n.Probing("db", 80)()
+	var answered uint64
+	n.readOutcomes("db", n.handshakes("10.0.1.3:80", tally.GotAccept, 2), n.names, n.now, func(_ Key, c count) { answered += c.N })
+	if answered != 1 {
+		t.Errorf("%d connections are answered, want 1", answered)
+	}
+}
+
 func TestAFallbackToIPv4IsNoFailure(t *testing.T) {
 	for v6, v4 := range map[string]string{"[::1]:80": "127.0.0.1:80", "[2001:db8::1]:80": "192.0.2.1:80"} {
 		n := newNode(t)

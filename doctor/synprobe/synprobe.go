@@ -37,6 +37,12 @@ func (s Series) Segment(i int, from netip.Addr, to netip.AddrPort) []byte {
 	return b
 }
 
+// AnswersFirst reports whether a TCP segment answers the first probe, and whether it is a reset.
+func (s Series) AnswersFirst(b []byte) (isAnswer, isReset bool) {
+	isAnswer = len(b) >= 20 && b[13]&ack != 0 && binary.BigEndian.Uint32(b[8:]) == uint32(s)+1
+	return isAnswer, isAnswer && b[13]&rst != 0
+}
+
 // Packet is a probe or its answer, as seen on an interface.
 type Packet struct {
 	Answer, Reset bool

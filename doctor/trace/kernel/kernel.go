@@ -161,7 +161,7 @@ func (p Prober) Forwarding(vni model.VNI, encrypted bool, mac model.MAC, addr ne
 	return out, nil
 }
 
-// Dial opens a connection from inside a sandbox.
+// Dial opens a connection from inside a sandbox, unless a SYN probe finds the port closed.
 func (p Prober) Dial(ctx context.Context, from model.TaskID, to netip.AddrPort) (string, error) {
 	path, err := p.Stack(from)
 	if err != nil {
@@ -171,6 +171,10 @@ func (p Prober) Dial(ctx context.Context, from model.TaskID, to netip.AddrPort) 
 	defer cancel()
 	began := time.Now()
 	err = netns.Do(path, func() error {
+		if isClosed(ctx, to) {
+			return unix.ECONNREFUSED
+		}
+		began = time.Now()
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
 		if err != nil {
 			return err

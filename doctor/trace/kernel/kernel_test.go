@@ -128,3 +128,23 @@ func TestKernelResolve(t *testing.T) {
 		t.Error("a resolver that is gone answers")
 	}
 }
+
+func TestKernelSYNProbeFindsClosedPorts(t *testing.T) {
+	kerneltest.NewNamespace(t).Do(func() error {
+		for _, host := range []string{"127.0.0.1:0", "[::1]:0"} {
+			l, err := net.Listen("tcp", host)
+			if err != nil {
+				return err
+			}
+			to := netip.MustParseAddrPort(l.Addr().String())
+			if isClosed(t.Context(), to) {
+				t.Errorf("%s is closed while a program listens", to)
+			}
+			l.Close()
+			if !isClosed(t.Context(), to) {
+				t.Errorf("%s is not closed", to)
+			}
+		}
+		return nil
+	})
+}
