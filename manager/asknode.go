@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
@@ -136,7 +137,12 @@ func (m *Manager) askNodes() (ask askFunc, done func()) {
 		if err != nil {
 			return nil, err
 		}
-		return pb.NewDispatcherClient(conn).Ask(ctx, req)
+		answer, err := pb.NewDispatcherClient(conn).Ask(ctx, req)
+		if status.Code(err) == codes.Unavailable && conn.GetState() != connectivity.Ready { // the error is gRPC's own
+			holder, _ := m.View().Node(n.Status.Manager)
+			return nil, status.Errorf(codes.Unavailable, "its session is with manager %s, which does not answer", holder.Name())
+		}
+		return answer, err
 	}
 	return ask, func() {
 		for _, c := range conns {
