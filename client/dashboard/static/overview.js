@@ -5,8 +5,8 @@ import { expiryNotes, problemList } from "./findings.js";
 import { map } from "./map.js";
 import { all, events, get, outage, setting, tasksOf } from "./model.js";
 import {
-  badge, blocks, card, count, empty, eventList, href, limited, link, meter, mono, number, onMap, optionsOf, portText,
-  role, severity, spaced, sum, table, withCode, worstFirst,
+  badge, blocks, breakable, card, count, empty, eventList, href, limited, link, meter, mono, number, onMap, optionsOf,
+  portText, role, severity, spaced, sum, table, withCode, worstFirst,
 } from "./parts.js";
 import { searchFor } from "./search.js";
 import { nodeGauges, serviceUsage } from "./usage.js";
@@ -93,7 +93,7 @@ function services(search) {
       `${s.running + s.completed} / ${s.desired}`),
     "Published ports": (s) => s.ports.length > 0 && spaced(s.ports.map(port)),
     Networks: (s) => (s.networkMode ? mono(s.networkMode) : s.networks.length > 0 && spaced(networksOf(s).map(link))),
-    ...(found.some((s) => s.image) && { Image: (s) => s.image && mono(s.image.split(/(?<=\/)/).flatMap((part) => [part, h("wbr")])) }),
+    ...(found.some((s) => s.image) && { Image: (s) => s.image && h("span.mono", breakable(s.image, /(?<=\/)/)) }),
     ...(!get("usage", "self")?.missing && { CPU: (s) => serviceUsage(s).CPU, Memory: (s) => serviceUsage(s).Memory }),
   }));
 }
@@ -148,6 +148,6 @@ function networks(search) {
     Addresses: (n) => n.subnets.length > 0 && h("span.gauge",
       meter(severity(n) ? n.level : "busy", n.used, n.used + n.free, "Used"), `${number(n.free)} free`),
     Subnets: (n) => spaced(n.subnets.map((s) => mono(s.prefix))),
-    VNI: (n) => mono(n.vni || ""),
+    VNI: (n) => h("span.mono.figure", n.vni || ""),
   }));
 }

@@ -19,7 +19,10 @@ export function size(bytes) {
 export const href = (o) => `#${o.kind}/${o.id}`;
 export const link = (o) => o && h("a", { key: o.id, href: href(o) }, o.name);
 export const badge = (o) => h(`span.badge.${o.level}`, o.state);
-export const mono = (text) => h("span.mono", text);
+const isIPv6 = (text) => /^\[?[\da-f]{0,4}:[\da-f]{0,4}:.*[:\da-f]/.test(text);
+export const mono = (text) => (isIPv6(text) ? h("span.mono.ipv6", breakable(text, /(?<=:)(?!:)/)) : h("span.mono", text));
+// breakable lets a text that is too long for its line break where a pattern matches.
+export const breakable = (text, at) => text.split(at).flatMap((part) => [part, h("wbr")]);
 export const spaced = (...items) => h("span.spaced", items);
 export const empty = (text) => h("p.empty", text);
 export const role = (node) => (node.leader ? "leader" : node.role);
@@ -68,7 +71,7 @@ export function portText(p) {
 
 // table shows a row for each object. columns maps each heading to the function for its cell.
 export function table(objects, columns) {
-  const cells = (o) => Object.values(columns).map((cell) => h("td", [cell(o)]));
+  const cells = (o) => Object.entries(columns).map(([heading, cell]) => h("td", { "data-heading": heading }, [cell(o)]));
   return h("table",
     h("thead", h("tr", Object.keys(columns).map((heading) => h("th", { scope: "col" }, heading)))),
     h("tbody", objects.map((o) => h("tr", { key: o.id }, cells(o)))));
