@@ -190,7 +190,6 @@ func keepsTheMapWithoutQuorum(c cluster, b *browser) {
 	b.shows(".drawing", "db")
 	c.stopDaemon("n2")
 	b.shows("#outage", "No quorum")
-	c.lacks("n1", "swarmnet flows 2>&1", "connection error") // gRPC's text for the manager that has a node's session
 	b.shows("#map", "db .* These flows are old: this manager has no quorum.$")
 	b.await(`$(".box[title=db]") != null && getComputedStyle($("#map")).filter == "grayscale(1)"`)
 	b.picture("outage")

@@ -171,6 +171,16 @@ func (c policyLab) followFlows(flags string) func(flowCounts) {
 	}
 }
 
+// A node is asked through the manager that has its session. Without a quorum, no other can take that over.
+func TestE2EFlowsNameTheManagerThatDoesNotAnswer(t *testing.T) {
+	long(t)
+	t.Parallel()
+	c := up(t)
+	c.succeeds(c.Stop("n2", true))
+	c.succeeds(c.Stop("n1", true))
+	c.bash("n3", "swarmnet flows 2>&1", "its session is with manager n1, which does not answer")
+}
+
 // TestE2EFlowsOverTime follows the counts through a reused address, restarts of a daemon, and its setting.
 func TestE2EFlowsOverTime(t *testing.T) {
 	slow(t)
