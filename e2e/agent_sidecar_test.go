@@ -136,6 +136,7 @@ volumes: {keys: {}, files: {}}`)
 	s.soon("swarmnet volume move s_files n1", "moved to n1")
 	s.soon("swarmnet --node n1 exec s_app.1 ls /data", "kept")
 	s.run(0, dockerAPI+run, "gate")
-	s.run(1, dockerAPI+"docker stack deploy --resolve-image never -c s.yml s", "would leave network")
+	s.run(0, dockerAPI+`docker stack deploy -d --resolve-image never -c s.yml s
+		swarmnet service inspect -f '{{.Spec.Task.NetworkMode}}!' s_app s_alone`, "keeps its place in network", "service:s_vpn!", "none!")
 	s.run(0, "swarmnet stack rm s")
 }

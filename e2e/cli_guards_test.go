@@ -40,15 +40,15 @@ func TestE2EPoliciesThroughEveryClient(t *testing.T) {
 		"TaskTemplate":{"ContainerSpec":{"Image":"`+pinnedImage+`"}}}`, "did you mean swarmnet.allow-to?")
 	s.run(0, policies, "[s_a] [none]")
 
-	t.Log("Docker's clients remove a policy by its value, or by the label with which they have set it")
+	t.Log("Docker's clients remove a policy by its value, and not by leaving it out")
 	update("", `"swarmnet.allow-from":"any","swarmnet.allow-to":"10.0.0.0/8",`)
 	s.run(0, policies, "[] [10.0.0.0/8]")
-	update("", "", "may connect anywhere")
-	s.run(0, policies, "[] []")
+	update("", "", "swarmnet.allow-to=any removes it")
+	s.run(0, policies, "[] [10.0.0.0/8]")
 
-	t.Log("a rollback that undoes a policy says so")
+	t.Log("a rollback that would only undo a policy is refused")
 	s.run(0, "swarmnet service create --name b --replicas 0 -- true; swarmnet service update --allow-to none b")
-	e.gets(200, "POST /services/b/update?rollback=previous&version="+e.version("/services/b"), "loses its egress")
+	e.gets(503, "POST /services/b/update?rollback=previous&version="+e.version("/services/b"), "--allow-to any b")
 
 	s.run(125, "swarmnet run --rm --network none --label swarmnet.allow-to=none -- true", "no effect on a standalone")
 	s.run(2, "swarmnet network create --label swarmnet.allow-to=none one", "no effect on a network")

@@ -118,5 +118,5 @@ func TestE2EEgressOverTime(t *testing.T) {
 	s.run(0, deploy, "[10.1.0.0/16 192.0.2.7:443]")
 	s.keeps(0, deploy)
 	s.file("stack.yml", "services: {a: "+idleService+"}")
-	s.run(0, deploy, "loses its egress policy", "[]")
+	s.keeps(0, deploy, "keeps its egress policy", "[10.1.0.0/16 192.0.2.7:443]")
 }

@@ -71,7 +71,7 @@ func (s stacks) life() {
 	s.run(1, "swarmnet stack ps shop", `stack "shop" has no services`)
 
 	s.keeps(1, after, "after.yml:3: services.web.ports: port 8082/tcp is in use by service Shop_gone")
-	s.keeps(0, after+" --prune --dry-run", "loses its policy", "update secret Shop_pw", "update service Shop_web",
+	s.keeps(0, after+" --prune --dry-run", "keeps its network policy", "update secret Shop_pw", "update service Shop_web",
 		"Ports[0].Published: 8080 -> 8082", "Task.Container.ShmSizeBytes: 1073741824 -> 0",
 		"Task.Env[TOKEN]: (hidden) -> (hidden)", "Task.Secrets[/run/secrets/pw].Version: ", "remove service Shop_gone",
 		"remove config Shop_old", "remove network Shop_old", "!planted", "!Shop_same", "!.env")

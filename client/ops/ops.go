@@ -28,6 +28,8 @@ type Client struct {
 	MoreMayFollow bool
 	// GeneratesName lets CreateService choose the name of the service.
 	GeneratesName bool
+	// OpensPorts is that of pb.UpdateServiceRequest, for a command that names each port that it changes.
+	OpensPorts bool
 }
 
 func (c Client) control(ctx context.Context) (pb.ControlClient, error) {

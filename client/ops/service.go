@@ -173,7 +173,7 @@ func (c Client) RollBackService(ctx context.Context, ref string) (Change, error)
 	if retried.Unchanged {
 		return Change{Service: restored}, nil
 	}
-	retried.Status.Warnings = restored.GetStatus().GetWarnings() // they name what the rollback has removed
+	retried.Status.Warnings = restored.GetStatus().GetWarnings() // they name what the rollback has kept
 	return retried, nil
 }
 
@@ -212,7 +212,7 @@ func (c Client) editServiceOnce(ctx context.Context, ref string, change func(*Se
 	spec := wire.ServiceSpecToProto(s.Spec)
 	mask := wire.ChangedFields(was, spec)
 	m, err := control.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(s.ID), Spec: spec,
-		Version: s.Meta.Updated, UpdateMask: mask})
+		Version: s.Meta.Updated, UpdateMask: mask, OpensPorts: c.OpensPorts})
 	if err != nil {
 		return Change{}, err
 	}

@@ -1,6 +1,7 @@
 package controlapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/protections"
 	"github.com/swarmnet/swarmnet/internal/spec/underlay"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
@@ -51,6 +53,7 @@ func (s *Server) UpdateCluster(ctx context.Context, req *pb.UpdateClusterRequest
 		if err := limits.Cluster(spec).CheckUpdate(limits.Cluster(c.Spec)); err != nil {
 			return edit{}, status.Error(codes.InvalidArgument, err.Error())
 		}
+		spec = protections.KeepCluster(spec, c.Spec, protections.NamedBy(req.GetUpdateMask().GetPaths()))
 		if c.Spec.Encryption.All && !spec.Encryption.All {
 			if err := s.checkPlainText(v); err != nil {
 				return edit{}, err
@@ -62,7 +65,7 @@ func (s *Server) UpdateCluster(ctx context.Context, req *pb.UpdateClusterRequest
 				return edit{}, err
 			}
 		}
-		cmd := state.UpdateCluster{Spec: spec, Version: basis(req.GetVersion(), c.Meta.Updated, next, req.GetSpec())}
+		cmd := state.UpdateCluster{Spec: spec, Version: cmp.Or(req.GetVersion(), c.Meta.Updated)}
 		return edit{cmd, c.Meta.Updated}, nil
 	})
 	if err != nil {

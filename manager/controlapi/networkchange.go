@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/protections"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -30,6 +31,7 @@ func (s *Server) changeSettings(ctx context.Context, req *pb.UpdateNetworkReques
 		if err != nil {
 			return edit{}, err
 		}
+		spec, _ = protections.KeepNetwork(spec, n.Spec, protections.NamedBy(req.GetUpdateMask().GetPaths()))
 		if err := s.checkSettings(ctx, v, n, spec); err != nil {
 			return edit{}, err
 		}

@@ -101,14 +101,10 @@ func TestRollbackOfTasksKeepsAPortPrivate(t *testing.T) {
 	}
 }
 
-func TestRollbackThatOnlyOpensAPortWarns(t *testing.T) {
+func TestRollbackThatOnlyOpensAPortIsRefused(t *testing.T) {
 	c := newFloatingCluster(t)
 	c.wants("")(c.createWithPorts("web", ""))
 	c.wants("")(c.updateTo(c.specWithPorts("web", "v1", "127.0.0.1")))
-	got, err := c.api.RollbackService(t.Context(), &pb.ObjectRef{Ref: "web"})
-	const want = "opens port 443:80/tcp on all addresses, not only on 127.0.0.1"
-	if warnings := fmt.Sprint(got.GetStatus().GetWarnings()); !strings.Contains(warnings, want) {
-		t.Errorf("got %s, %v", warnings, err)
-	}
-	c.hasPorts("web", "[443:80/tcp]")
+	c.wants("would lose port 443:80/tcp on 127.0.0.1")(c.api.RollbackService(t.Context(), &pb.ObjectRef{Ref: "web"}))
+	c.hasPorts("web", "[443:80/tcp on 127.0.0.1]")
 }

@@ -268,13 +268,14 @@ func (s *servicePlanner) updateRolloutStatus(r *rollout) {
 	s.draft.Do(state.SetUpdateStatus{ID: s.ID, Version: s.SpecVersion, Status: status})
 }
 
-// rollBack begins a rollback, or returns the reason why it cannot. It never takes a sidecar out of its owner's network,
-// which may be a VPN. Only a user may do that.
+// rollBack begins a rollback, or returns the reason why it cannot.
 func (s *servicePlanner) rollBack(message string) string {
-	if mode := s.Spec.Task.NetworkMode; mode != "" && s.Previous.Task.NetworkMode == "" {
-		return "it would leave network " + mode
+	cmd, _, refusal := Rollback(s.draft.View(), s.Service)
+	if refusal != nil {
+		return "it would lose " + refusal.What
 	}
-	if r := s.draft.Do(state.RollbackService{ID: s.ID, Message: message}); r.Err != nil {
+	cmd.Message = message
+	if r := s.draft.Do(cmd); r.Err != nil {
 		return r.Err.Message
 	}
 	return ""

@@ -97,7 +97,7 @@ func everyCommand() []Command {
 		UpdateService{service, svcSpec, 9, true},
 		TakePorts{service, []model.PortSpec{port}, 9},
 		ForgetRetiredPorts{service},
-		RollbackService{service, "why", true},
+		RollbackService{service, "why", true, &model.ServiceSpec{Name: "web"}, 7},
 		RemoveService{service},
 		AllocateService{service, 2, []model.VIP{{Network: network, Addr: netip.MustParseAddr("10.0.0.3")}}, []model.PortSpec{port}},
 		ForgetService{service},

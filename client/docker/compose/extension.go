@@ -2,6 +2,7 @@ package compose
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -46,8 +47,10 @@ func (b *builder) labelledExtensions(s *Service) {
 func (b *builder) setExtension(s *model.ServiceSpec, label string, n *node) {
 	switch empty := len(n.items) == 0 && n.text == ""; {
 	case label == model.LabelAllowFrom && empty:
-		b.refuse(n.Place, "an empty list would allow everybody: name the service itself to allow nobody else")
-	case label == model.LabelAllowFrom: // unlike the label, the key has no word for all sources
+		b.refuse(n.Place, "an empty list is ambiguous: write any, or name the service itself to allow nobody else")
+	case label == model.LabelAllowFrom && slices.Equal(n.strs(), []string{"any"}) && b.root.get("services", "any") == nil:
+		s.AllowFrom = nil
+	case label == model.LabelAllowFrom:
 		s.AllowFrom = b.sources(n.strs())
 	case label == model.LabelAllowTo && empty:
 		b.refuse(n.Place, "an empty list is ambiguous: write none or any")

@@ -10,17 +10,21 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/spec/protections"
 	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay/driver"
 )
 
-// Network is a network that services of a stack use. Of an external one, Spec has only the name.
+// Network is a network that services of a stack use. Of an external one, Spec has only the name and the
+// protections that the files count on.
 type Network struct {
 	Place
 	Spec     model.NetworkSpec
 	External bool
 	// SaysIPv6 is set if the files decide whether it has IPv6.
 	SaysIPv6 bool
+	// Spelled has the protections that they decide about.
+	Spelled protections.Kind
 }
 
 // networksOf returns the keys of a service's networks.
@@ -86,6 +90,7 @@ func (b *builder) usedNetworks() (out []Network) {
 		case nw.External && slices.Contains(driver.Predefined(), nw.Spec.Name):
 			continue
 		case nw.External:
+			b.protections(&nw, n)
 		case own[nw.Spec.Name]:
 			b.refuse(nw.Place, "another network of the stack has the name %s, too", nw.Spec.Name)
 		default:
@@ -103,7 +108,7 @@ func (b *builder) network(nw *Network, n *node) {
 	if labels := n.get("labels"); labels != nil {
 		b.refuseLabels(labels.Place, ownlabels.Network, s.Labels)
 	}
-	s.Internal, s.Attachable = b.truth(n.get("internal")), b.truth(n.get("attachable"))
+	s.Attachable = b.truth(n.get("attachable"))
 	s.IPv6, nw.SaysIPv6 = b.truth(n.get("enable_ipv6")), n.get("enable_ipv6") != nil
 	switch d := n.get("driver"); d.str() {
 	case "", s.Driver:
@@ -125,6 +130,7 @@ func (b *builder) network(nw *Network, n *node) {
 	} else {
 		b.networkOptions(s, n.get("driver_opts"))
 	}
+	b.protections(nw, n)
 	b.oneOf(n.get("ipam", "driver"), "default")
 	for _, c := range n.get("ipam", "config").all() {
 		subnet := model.IPAMConfig{
@@ -142,12 +148,21 @@ func (b *builder) network(nw *Network, n *node) {
 	b.accept(nw.Place, cmp.Or(s.Validate(), limits.Network(*s).Check()))
 }
 
+// protections reads whether a network is internal and encrypted.
+func (b *builder) protections(nw *Network, n *node) {
+	if internal := n.get("internal"); internal != nil {
+		nw.Spec.Internal, nw.Spelled = b.truth(internal), nw.Spelled|protections.Internal
+	}
+	if encrypted := n.get("driver_opts", model.OptionEncrypted); encrypted != nil && !nw.Spec.LAN {
+		nw.Spec.Encrypted, nw.Spelled = encrypted.text == "" || b.truth(encrypted), nw.Spelled|protections.Encryption
+	}
+}
+
 func (b *builder) networkOptions(s *model.NetworkSpec, n *node) {
 	s.Options = map[string]string{}
 	for _, name := range n.names() {
 		switch v := n.get(name); name {
-		case model.OptionEncrypted:
-			s.Encrypted = v.text == "" || b.truth(v)
+		case model.OptionEncrypted: // see protections
 		case model.OptionMulticast:
 			s.Multicast = v.text == "" || b.truth(v)
 		case model.OptionMTU, "com.docker.network.driver.mtu":

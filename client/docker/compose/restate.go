@@ -17,25 +17,25 @@ func (d *Document) restate(s *node, job bool) {
 	}
 }
 
+// hostNetworkKey is the network that stands for `network_mode: host`.
+const hostNetworkKey = "network_mode.host"
+
 // restateNetworkMode replaces the key network_mode of a service. The modes that close something are obeyed with and
 // without --compose. The mode host opens all ports of a task, so it needs that flag.
 func (d *Document) restateNetworkMode(s *node) {
 	mode := s.get("network_mode")
-	isDefault := mode.str() == "bridge" || mode.str() == "default"
+	isDefault := isDefaultMode(mode)
 	switch {
 	case mode.str() == "":
 	case mode.text == "host" && !d.r.Compose:
 		d.r.warn(mode.Place, "ignored, as in Swarm: pass --compose, or use an external network with the name host")
-	case isDefault && s.get("networks") == nil:
-		d.r.warn(mode.Place, "ignored: the service joins the stack's default network")
-	case isDefault && !d.r.Compose:
-		d.r.warn(mode.Place, "ignored: the service joins its networks")
+	case isDefault && (s.get("networks") == nil || !d.r.Compose): // it takes the service out of another mode
+		s.below("x-swarmnet").keys["network-mode"] = mode
 	case s.get("networks") != nil:
 		d.r.refuse(mode.Place, "a service has network_mode or networks: keep one")
 	case mode.text == "host":
-		const key = "network_mode.host"
-		s.below("networks").below(key)
-		d.root.below("networks").below(key).set("name", "host", "").set("external", "true", "!!bool")
+		s.below("networks").below(hostNetworkKey)
+		d.root.below("networks").below(hostNetworkKey).set("name", "host", "").set("external", "true", "!!bool")
 	case strings.HasPrefix(mode.text, containerPrefix):
 		s.below("x-swarmnet").keys["network-mode"] = newText(mode.Place, d.ownerByContainerName(mode))
 	default:

@@ -13,7 +13,15 @@ import (
 const containerPrefix = "container:"
 
 // networkMode returns the key in which restateNetworkMode keeps none or service:KEY, or nil.
-func networkMode(service *node) *node { return service.get("x-swarmnet", "network-mode") }
+func networkMode(service *node) *node {
+	if mode := service.get("x-swarmnet", "network-mode"); !isDefaultMode(mode) {
+		return mode
+	}
+	return nil
+}
+
+// isDefaultMode reports whether a network_mode says that a service has networks of its own.
+func isDefaultMode(mode *node) bool { return mode.str() == "bridge" || mode.str() == "default" }
 
 // ownerByContainerName returns service:KEY for a network_mode of the form container:NAME.
 func (d *Document) ownerByContainerName(mode *node) string {

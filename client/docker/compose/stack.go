@@ -8,6 +8,7 @@ import (
 
 	"github.com/moby/moby/api/types/swarm"
 
+	"github.com/swarmnet/swarmnet/internal/spec/protections"
 	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay/dns/dnsnames"
 )
@@ -40,10 +41,12 @@ type Service struct {
 	// Docker is what `docker stack deploy` would send, without the ids of secrets and configs.
 	Docker swarm.ServiceSpec
 	// Spec is valid. It has networks by their names, and no versions of secrets.
-	Spec  model.ServiceSpec
-	Needs []Need // they form no cycle
-	Binds []Bind
-	Build *Build // nil without Options.Build
+	Spec model.ServiceSpec
+	// Spelled has the protections that the files decide about, also if they remove them.
+	Spelled protections.Kind
+	Needs   []Need // they form no cycle
+	Binds   []Bind
+	Build   *Build // nil without Options.Build
 	// SkipsBuild is set if it has the key build, and Options.Build is off.
 	SkipsBuild bool
 

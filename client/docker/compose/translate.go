@@ -10,11 +10,12 @@ import (
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/client/parse"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/spec/protections"
 	"github.com/swarmnet/swarmnet/model"
 )
 
 // translate makes swarmnet's spec of a service from Docker's, and adds what Docker cannot say. Nothing is taken from
-// the service as it runs, so a key that is removed from the files loses its effect.
+// the service as it runs, so a key that is removed from the files loses its effect, unless the plan keeps a protection.
 func (b *builder) translate(s *Service, ports []port) {
 	spec, notes, err := dockerspec.FromDocker(s.Docker, model.ServiceSpec{})
 	for _, note := range notes {
@@ -39,6 +40,7 @@ func (b *builder) translate(s *Service, ports []port) {
 	b.beyondDocker(&s.Spec.Task, s.node)
 	b.extension(&s.Spec, s.node.get("x-swarmnet"))
 	b.labelledExtensions(s)
+	s.Spelled = spelledProtections(s.node)
 	b.checkLabels(s)
 	for i, n := range s.node.get("volumes").all() {
 		b.accept(n.Place, spec.Task.Mounts[i].Sample().Validate())
@@ -48,6 +50,19 @@ func (b *builder) translate(s *Service, ports []port) {
 	if b.faults == before {
 		b.accept(s.Place, cmp.Or(limits.Service(s.Spec).Check(), s.Spec.Validate(), s.Spec.Task.ValidateResolver()))
 	}
+}
+
+func spelledProtections(service *node) (spelled protections.Kind) {
+	says := func(kind protections.Kind, nodes ...*node) {
+		if cmp.Or(nodes...) != nil {
+			spelled |= kind
+		}
+	}
+	own, labels := service.get("x-swarmnet"), service.get("deploy", "labels")
+	says(protections.AllowFrom, own.get("allow-from"), labels.get(model.LabelAllowFrom))
+	says(protections.AllowTo, own.get("allow-to"), labels.get(model.LabelAllowTo))
+	says(protections.NetworkMode, own.get("network-mode"), service.get("networks", hostNetworkKey))
+	return spelled
 }
 
 // origin returns the place of the key from which a field of Docker's spec comes.

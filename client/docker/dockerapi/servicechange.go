@@ -13,6 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/spec/protections"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -42,10 +43,12 @@ func (c *call) readSpec(s ops.Service) (spec model.ServiceSpec, warnings []strin
 	if err != nil {
 		return spec, nil, err
 	}
-	if mode := old.Task.NetworkMode; mode != "" && spec.Task.NetworkMode == "" { // `docker stack deploy` drops that key
-		return spec, nil, invalid("%s would leave network %s, and get its own way out: deploy with `swarmnet stack deploy`, "+
-			"or run `swarmnet service update --network-rm %[2]s %[1]s` first", old.Name, mode)
+	// `docker stack deploy` drops network_mode and the addresses of ports. FromDocker has decided about the policies.
+	spec, kept, refusal := protections.KeepService(spec, old, protections.AllowFrom|protections.AllowTo)
+	if refusal != nil {
+		return spec, nil, invalid("%v", refusal)
 	}
+	warnings = append(warnings, protections.Notes(kept, protections.ByCommand)...)
 	c.ops.Logins = func(_ context.Context, host string) (model.Login, error) { return c.login(host) }
 	if err := c.checkImage(spec.Task, old, isDeploy(req)); err != nil {
 		return spec, nil, err

@@ -36,12 +36,8 @@ func FromDocker(d swarm.ServiceSpec, old model.ServiceSpec) (model.ServiceSpec, 
 	if r.refusal == nil && old.Name != "" {
 		keepAddresses(spec.Networks, d.TaskTemplate.Networks, old.Networks)
 		spec = merge(spec, old)
-		if p, opened := privateports.Opened(spec.Ports, old.Ports); opened { // merge keeps those on the mesh
-			r.refuse("EndpointSpec.Ports", "port %s is private, and host mode would open it on all addresses: "+
-				"change it with `swarmnet service update`", p)
-		}
 	}
-	r.applyLabels(&spec, d.Labels, old)
+	r.applyLabels(&spec, d, old)
 	if r.refusal != nil {
 		return model.ServiceSpec{}, r.notes, r.refusal
 	}

@@ -18,7 +18,6 @@ func TestAChangeKeepsAPortPrivate(t *testing.T) {
 		"[8081:80/tcp on 100.64.0.0/10]": func(*swarm.PortConfig) {},
 		"[8082:80/tcp on 100.64.0.0/10]": func(p *swarm.PortConfig) { p.PublishedPort++ },
 		"[8081:81/tcp on 100.64.0.0/10]": func(p *swarm.PortConfig) { p.TargetPort++ },
-		"host mode would open it":        func(p *swarm.PortConfig) { p.PublishMode = swarm.PortConfigPublishModeHost },
 	} {
 		d := ToDocker(old)
 		change(&d.EndpointSpec.Ports[0])

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/moby/moby/api/types/swarm"
+
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -14,8 +16,8 @@ import (
 // removes a value that one of Docker's clients has set. The DockerForm has a mark for each such value.
 
 // applyLabels applies the labels that a client has written to the settings of spec, which are still those of old.
-func (r *reader) applyLabels(spec *model.ServiceSpec, written map[string]string, old model.ServiceSpec) {
-	shown := ToDocker(old).Labels
+func (r *reader) applyLabels(spec *model.ServiceSpec, d swarm.ServiceSpec, old model.ServiceSpec) {
+	written, shown := d.Labels, ToDocker(old).Labels
 	plainLabels := map[string]string{}
 	maps.Copy(plainLabels, spec.Labels)
 	for _, s := range settingsOf(spec) {
@@ -26,7 +28,11 @@ func (r *reader) applyLabels(spec *model.ServiceSpec, written map[string]string,
 		asShown := given == wasShown && text == shownText
 		asStored := given && stored && text == storedText
 		delete(plainLabels, s.label)
+		// What a file leaves out opens nothing. Only a client that has read the spec names its runtime.
+		fileLacksPolicy := s.isPolicy && s.isSet() && !given && d.TaskTemplate.Runtime == ""
 		switch {
+		case fileLacksPolicy:
+			r.noteKept(s, old)
 		case asShown || asStored:
 			if stored {
 				plainLabels[s.label] = storedText
@@ -35,8 +41,10 @@ func (r *reader) applyLabels(spec *model.ServiceSpec, written map[string]string,
 			if err := s.set(text); err != nil {
 				r.refuse("Labels", "label %s: %v", s.label, err)
 			}
+		case s.isSet() && s.markedIn(old.DockerForm):
+			r.check("Labels", s.set(s.unset))
 		case s.isSet():
-			r.labelIsAbsent(s, old)
+			r.noteKept(s, old)
 		}
 	}
 	spec.Labels = labels(plainLabels)
@@ -45,16 +53,9 @@ func (r *reader) applyLabels(spec *model.ServiceSpec, written map[string]string,
 	}
 }
 
-func (r *reader) labelIsAbsent(s setting, old model.ServiceSpec) {
-	if !s.markedIn(old.DockerForm) {
-		r.noteLabels("service %s keeps its setting %s, although the update lacks this label: %[2]s=%s removes it",
-			old.Name, s.label, s.unset)
-		return
-	}
-	r.check("Labels", s.set(s.unset))
-	if s.loss != "" {
-		r.noteLabels("service %s loses its policy with the label %s, and %s", old.Name, s.label, s.loss)
-	}
+func (r *reader) noteKept(s setting, old model.ServiceSpec) {
+	r.noteLabels("service %s keeps its setting %s, although the update lacks this label: %[2]s=%s removes it",
+		old.Name, s.label, s.unset)
 }
 
 func (r *reader) noteLabels(format string, args ...any) {

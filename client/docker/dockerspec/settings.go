@@ -12,9 +12,9 @@ import (
 
 // setting is a field of a ServiceSpec that Docker's clients read and write as a label.
 type setting struct {
-	label string
-	unset string // the value of the label for the zero value of the field
-	loss  string // for a policy, the result of its removal
+	label    string
+	unset    string // the value of the label for the zero value of the field
+	isPolicy bool
 	// unlisted hides the label until a client writes it. Tools such as Ansible take an unexpected label for a change.
 	unlisted bool
 	text     func() string
@@ -24,10 +24,10 @@ type setting struct {
 // settingsOf returns the settings of s, always in the same order.
 func settingsOf(s *model.ServiceSpec) []setting {
 	from := newSetting(model.LabelAllowFrom, &s.AllowFrom, parseAllowFrom, formatAllowFrom)
-	from.loss = "accepts all clients"
+	from.isPolicy = true
 	from.unlisted = true
 	to := newSetting(model.LabelAllowTo, &s.AllowTo, model.ParseAllowTo, joinOr(model.AnyDestination))
-	to.loss = "may connect anywhere"
+	to.isPolicy = true
 	return []setting{
 		from,
 		to,

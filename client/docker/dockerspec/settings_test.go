@@ -111,9 +111,13 @@ func TestAnAbsentLabelRemovesOnlyWhatDockerHasSet(t *testing.T) {
 		byDocker := stored(t, labelled(t, s.label, values[s.label]))
 		byDocker, _ = update(t, byDocker, ToDocker(byDocker))
 		removed, said := update(t, byDocker, labelled(t))
-		warns := strings.Contains(said, "loses its policy")
-		if hasSettings(removed) || warns != strings.Contains(s.label, "allow") {
-			t.Errorf("without %s: %v, %q", s.label, ServiceLabels(removed), said)
+		if hasSettings(removed) != s.isPolicy || strings.Contains(said, "keeps its setting") != s.isPolicy {
+			t.Errorf("without %s in a file: %v, %q", s.label, ServiceLabels(removed), said)
+		}
+		edited := ToDocker(byDocker)
+		delete(edited.Labels, s.label)
+		if removed, said := update(t, byDocker, edited); hasSettings(removed) || said != "" {
+			t.Errorf("after --label-rm %s: %v, %q", s.label, ServiceLabels(removed), said)
 		}
 
 		byFlag := byDocker

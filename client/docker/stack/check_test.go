@@ -155,13 +155,14 @@ func TestADeployChangesANetworksSettings(t *testing.T) {
 	c.deploy(fmt.Sprintf(file, ""))
 	for _, step := range []struct {
 		settings, want string
-		warnings       int // for each protection that goes
+		warnings       int // for each protection that stays
 	}{
 		{all, "internal=true attachable=true encrypted=true mtu=1300 a=b subnets=2", 0},
-		{"", "internal=false attachable=false encrypted=false mtu=0 a= subnets=2", 2}, // the file does not say IPv6
+		{"", "internal=true attachable=false encrypted=true mtu=0 a= subnets=2", 2}, // the file does not say IPv6
+		{"internal: false, driver_opts: {encrypted: 'false'}", "internal=false attachable=false encrypted=false mtu=0 a= subnets=2", 0},
 	} {
 		text := fmt.Sprintf(file, step.settings)
-		if p, _ := c.plan(text); strings.Count(fmt.Sprint(p.Warnings), "network app") != step.warnings {
+		if p, _ := c.plan(text); strings.Count(fmt.Sprint(p.Warnings), "network app keeps") != step.warnings {
 			t.Errorf("%s: the warnings are %v", step.want, p.Warnings)
 		}
 		c.deploy(text)

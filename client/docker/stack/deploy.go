@@ -216,9 +216,7 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 		}
 	}
 	for _, warning := range changed.GetStatus().GetWarnings() {
-		if !s.hasPortWarning(warning) {
-			d.Warn(warning)
-		}
+		d.Warn(warning)
 	}
 	d.stored[s].happen(true)
 	if d.awaited[s] { // the others need not wait for the verification
@@ -263,12 +261,12 @@ func (s *service) store(ctx context.Context, c ops.Client) (ops.Change, error) {
 		m, err := c.CreateService(ctx, new(s.Spec), func() error { return nil })
 		return ops.Change{Service: m}, err
 	}
-	changed, err := c.EditService(ctx, string(s.old.ID), func(now *ops.Service) error {
+	changed, err := c.EditService(ctx, string(s.old.ID), func(now *ops.Service) (err error) {
 		if err := s.checkUnchanged(now.Service); err != nil {
 			return err
 		}
-		now.Spec = s.Spec
-		return nil
+		now.Spec, err = s.specBeside(now.Spec)
+		return err
 	})
 	changed.OnlySettings = false // a file always names a release
 	return changed, err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/client/ops"
+	"github.com/swarmnet/swarmnet/internal/spec/protections"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -13,13 +14,17 @@ import (
 type networkChange struct {
 	network ops.Network
 	want    model.NetworkSpec
+	spelled protections.Kind
 	fields  []Field
 	at      compose.Place
 }
 
 // planSettings compares a network's settings with its files. planSubnets compares the subnets.
 func (p *Plan) planSettings(n compose.Network, has ops.Network) {
-	want := n.Spec
+	want, kept := protections.KeepNetwork(n.Spec, has.Spec, n.Spelled)
+	for _, o := range kept {
+		p.warn(n.Place, "%s", o.Note(protections.ByKey))
+	}
 	if !n.SaysIPv6 {
 		want.IPv6 = has.Spec.IPv6
 	}
@@ -32,18 +37,12 @@ func (p *Plan) planSettings(n compose.Network, has ops.Network) {
 	if len(fields) == 0 && !has.Changing {
 		return
 	}
-	if has.Spec.Encrypted && !want.Encrypted {
-		p.warn(n.Place, "network %s loses its encryption: the driver option encrypted keeps it", want.Name)
-	}
-	if has.Spec.Internal && !want.Internal {
-		p.warn(n.Place, "network %s opens to the outside: `internal: true` keeps it closed", want.Name)
-	}
 	// The managers take a missing gateway and the first IPv6 subnets from these.
 	want.IPAM = only(n.Spec.IPAM, func(c model.IPAMConfig) bool {
 		sub, exists := has.SubnetOf(c.Subnet.Addr())
 		return exists && sub.Fits(c) || c.Subnet.Addr().Is6() && !has.Spec.IPv6
 	})
-	p.changing = append(p.changing, networkChange{has, want, fields, n.Place})
+	p.changing = append(p.changing, networkChange{has, want, n.Spelled, fields, n.Place})
 }
 
 func (n networkChange) change() Change {
@@ -72,8 +71,9 @@ func (p *Plan) settingSteps(ctx context.Context) (before, after []step) {
 		if len(rest.Fields) > 0 {
 			before = append(before, step{rest, "update", n.at, func(c ops.Client) error {
 				return c.ChangeNetwork(ctx, n.network, func(s *model.NetworkSpec) error {
-					*s = n.want
-					s.Internal = n.want.Internal && !n.closes()
+					want := n.want
+					want.Internal = want.Internal && !n.closes()
+					*s, _ = protections.KeepNetwork(want, *s, n.spelled) // an admin may just have closed it
 					return nil
 				})
 			}})

@@ -52,6 +52,8 @@ type Plan struct {
 	surplus  objects           // to remove
 	moves    portMoves
 
+	freedPorts map[model.PortSpec][]freedPort // by number; see portsTakenOver
+
 	networkIDs map[model.NetworkID]model.NetworkID // by name, of those that exist
 	versions   map[secretName]model.SecretID       // the newest; empty if the deploy makes it
 }
@@ -93,7 +95,6 @@ func newPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options, move
 	p.markCompose()
 	p.planData(ctx)
 	p.planAddresses()
-	p.warnOfOpenPorts()
 	p.noteSkippedJobs()
 	p.readCopies(ctx)
 	p.checkContainers(ctx)
@@ -206,6 +207,7 @@ func (p *Plan) planNetworks() {
 		case has.Spec.Ingress:
 			p.refuse(n.Place, "%s is the ingress network: a service joins it by publishing ports", name)
 		case n.External:
+			p.checkExternalProtections(n, has)
 		case has.Local || has.Spec.Name != name || Of(has.Spec.Labels) != p.stack.Name:
 			p.refuse(n.Place, notOurs, kindNetwork, has.Spec.Name)
 		default:

@@ -15,7 +15,6 @@ import (
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
-	"github.com/swarmnet/swarmnet/internal/spec/privateports"
 	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -33,8 +32,6 @@ type service struct {
 	onLAN  bool
 	// getsPorts is set if ports of other services move to it, or to its owner, once it runs: see portmoves.go.
 	getsPorts bool
-	// portWarnings are among the warnings of the plan.
-	portWarnings []privateports.Warning
 }
 
 // need is a service that must be stored before another, and perhaps have converged.
@@ -67,6 +64,7 @@ func (p *Plan) planServices(ctx context.Context) {
 			p.refuse(s.Place, "its name differs from %s only in case, which DNS ignores", other.Spec.Name)
 		}
 		planned[name], p.services = s, append(p.services, s)
+		p.keepProtections(s)
 		p.sortAddresses(s)
 		p.checkService(s)
 		p.chooseSocket(s)
@@ -101,8 +99,6 @@ func (p *Plan) checkService(s *service) {
 	case s.old.Spec.Mode != s.Spec.Mode:
 		p.refuse(s.At("deploy", "mode"), "a service cannot change from %s to %s: run `swarmnet service rm %s` first",
 			s.old.Spec.Mode, s.Spec.Mode, s.Spec.Name)
-	case s.old.Spec.HasPolicy() && !s.Spec.HasPolicy():
-		p.warn(s.Place, "the service loses its policy, and will accept all clients: x-swarmnet.allow-from keeps one")
 	}
 	if s.old == nil {
 		return
@@ -111,9 +107,6 @@ func (p *Plan) checkService(s *service) {
 	hasAccess := s.old.Spec.Task.HostAccess() != model.HostAccess{}
 	if hasAccess && !p.stack.AllowPrivileged {
 		p.refuse(s.Place, "the running service has host access: pass --allow-privileged, so that the files decide")
-	}
-	if s.old.Spec.HasEgressPolicy() && !s.Spec.HasEgressPolicy() {
-		p.warn(s.Place, "the service loses its egress policy, and may connect anywhere: x-swarmnet.allow-to keeps one")
 	}
 	for _, text := range dockerspec.Activations(s.Docker.Labels, s.Spec, s.old.Spec) {
 		p.warn(s.At("deploy", "labels"), "%s", text)
@@ -201,9 +194,6 @@ func (p *Plan) checkPorts(planned map[string]*service) {
 		port  model.PortSpec
 		until *service // nil if it keeps the port
 	}
-	number := func(p model.PortSpec) model.PortSpec {
-		return model.PortSpec{Protocol: p.Protocol, Published: p.Published}
-	}
 	holders := map[model.PortSpec][]holder{}
 	for _, s := range p.cluster.services {
 		if slices.ContainsFunc(p.surplus.services, func(gone ops.Service) bool { return gone.ID == s.ID }) {
@@ -216,19 +206,19 @@ func (p *Plan) checkPorts(planned map[string]*service) {
 			}) {
 				h.until = nil
 			}
-			holders[number(port)] = append(holders[number(port)], h)
+			holders[portNumber(port)] = append(holders[portNumber(port)], h)
 		}
 	}
 	for _, s := range p.services {
 		for _, port := range s.Spec.Ports {
 			h := holder{s.Spec.Name, port, nil}
-			holders[number(port)] = append(holders[number(port)], h)
+			holders[portNumber(port)] = append(holders[portNumber(port)], h)
 		}
 	}
 	ingress := slices.ContainsFunc(p.cluster.networks, func(n ops.Network) bool { return n.Spec.Ingress })
 	for _, s := range p.services {
 		for _, port := range s.Spec.Ports {
-			others := only(holders[number(port)], func(h holder) bool {
+			others := only(holders[portNumber(port)], func(h holder) bool {
 				onHosts := h.port.Mode == model.PublishHost && port.Mode == model.PublishHost
 				return port.Published != 0 && h.name != s.Spec.Name && !onHosts && port.Clashes(h.port)
 			})

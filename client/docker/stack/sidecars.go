@@ -11,9 +11,8 @@ import (
 // because the owner's ports may need the sidecar.
 func (p *Plan) planSidecars() {
 	for _, s := range p.services {
-		p.warnOfLeaving(s)
 		name := s.Spec.Task.SidecarOf()
-		if name == "" {
+		if p.specInFiles(name) == nil { // a kept owner need not be in the files
 			continue
 		}
 		owner := only(p.services, func(o *service) bool { return o.Spec.Name == name })[0]
@@ -32,13 +31,6 @@ func (p *Plan) planSidecars() {
 			p.refuse(compose.Place{File: "--prune"}, "service %s has a sidecar: run `swarmnet service rm %s` first",
 				owner, s.Spec.Name)
 		}
-	}
-}
-
-// warnOfLeaving warns if the files take a service out of its VPN, or out of the network none.
-func (p *Plan) warnOfLeaving(s *service) {
-	if s.old != nil && s.old.Spec.Task.NetworkMode != "" && s.Spec.Task.NetworkMode == "" {
-		p.warn(s.Place, "the service leaves network %s, and gets its own way out", s.old.Spec.Task.NetworkMode)
 	}
 }
 

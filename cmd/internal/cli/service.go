@@ -265,6 +265,7 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 			return usageError{err}
 		}
 		client, socketNote := auth.client(a), ""
+		client.OpensPorts = true
 		var pin ops.Pin
 		change := client.ChangeService
 		if len(args) > 1 || f.NamesRelease() {

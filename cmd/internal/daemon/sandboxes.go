@@ -44,6 +44,10 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 	if err := s.d.checkNotInDocker(ctx, spec.Task); err != nil {
 		return nil, err
 	}
+	kept, err := s.d.keepProtections(&spec)
+	if err != nil {
+		return nil, err
+	}
 	id := containerid.New()
 	if spec.Name == "" {
 		spec.Name = s.d.generatedNames.reserve(id, s.d.local.Read)
@@ -86,7 +90,7 @@ func (s *localServer) CreateSandbox(ctx context.Context, req *pb.CreateSandboxRe
 	}
 	created, err := s.describeSandbox(ctx, string(id))
 	if err == nil {
-		created.Warnings = slices.Concat(a.AddressWarnings(spec.Ports), s.d.portWarnings(id, spec),
+		created.Warnings = slices.Concat(a.AddressWarnings(spec.Ports), kept,
 			s.d.closedPortWarnings(ctx, a, s.d.portsOfSandbox(id, spec)), ipv6PortWarnings(created))
 	}
 	return created, err

@@ -1,5 +1,5 @@
 // Package privateports keeps ports private when a spec is replaced by one that cannot know their ranges: an earlier
-// version, or that of Docker's or an older client. It also warns of ports that are less private than they seem.
+// version, or that of Docker's client.
 package privateports
 
 import (
@@ -72,21 +72,6 @@ func Keep(next, current []model.PortSpec) (out []model.PortSpec) {
 		private[numberOf(p)] = nil // each range leads to one target
 	}
 	return out
-}
-
-// Opened returns a private port of current whose number next opens at an address where it is closed.
-func Opened(next, current []model.PortSpec) (model.PortSpec, bool) {
-	private, open := privateByNumber(current), placesOf(current)
-	for _, p := range next {
-		ranges, addrs := private[numberOf(p)], p.HostRange()
-		covers := func(q model.PortSpec) bool {
-			return q.HostRange().Contains(addrs.Addr()) && int(q.PrefixLen) <= addrs.Bits()
-		}
-		if len(ranges) > 0 && !open[placeOf(p)] && !slices.ContainsFunc(ranges, covers) {
-			return ranges[0], true
-		}
-	}
-	return model.PortSpec{}, false
 }
 
 // MarkNotFloating makes the ports on the mesh private whose address is not a floating IP.

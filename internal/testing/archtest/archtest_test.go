@@ -29,7 +29,7 @@ var pure = strings.Fields(`
 	overlay/gossip/tables overlay/outbound overlay/pathmtu overlay/policy overlay/tally
 	internal/auth/certlife internal/spec/buildx internal/spec/containerid internal/spec/limits
 	internal/spec/ownlabels internal/spec/petname internal/spec/portranges internal/spec/privateports internal/spec/redact
-	internal/spec/refs internal/spec/release internal/spec/underlay
+	internal/spec/protections internal/spec/refs internal/spec/release internal/spec/underlay
 	internal/storage/binds internal/storage/volumename internal/storage/writers
 	internal/util/inet internal/util/ordered internal/util/spelling internal/version
 `)

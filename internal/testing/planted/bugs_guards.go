@@ -5,10 +5,10 @@ func guardBugs() []Bug {
 	const dockerspec = "client/docker/dockerspec"
 	return []Bug{{
 		Name: "guard-update-drops-policy", File: dockerspec + "/settingchange.go",
-		Old:  "!s.markedIn(old.DockerForm)",
-		New:  "false",
+		Old:  "s.isSet() && s.markedIn(old.DockerForm)",
+		New:  "s.isSet()",
 		Test: Test{dockerspec, "TestUpdatesKeepEverySwarmnetOnlySetting"},
-		Why:  "`docker stack deploy` removes the policy of --allow-to.",
+		Why:  "`docker stack deploy` removes the setting of --affinity.",
 	}, {
 		Name: "guard-changed-port-opens", File: dockerspec + "/dockerspec.go",
 		Old:  "{equal, same}",

@@ -3014,7 +3014,11 @@ type RollbackService struct {
 	// Reason, if no user requested the rollback.
 	Message string `protobuf:"bytes,2,opt,name=message,proto3" json:"message,omitempty"`
 	// As in UpdateService.
-	KeepsRun      bool `protobuf:"varint,3,opt,name=keeps_run,json=keepsRun,proto3" json:"keeps_run,omitempty"`
+	KeepsRun bool `protobuf:"varint,3,opt,name=keeps_run,json=keepsRun,proto3" json:"keeps_run,omitempty"`
+	// Spec to restore, if it differs from the previous one by the protections that it keeps.
+	Spec *ServiceSpec `protobuf:"bytes,4,opt,name=spec,proto3" json:"spec,omitempty"`
+	// As in UpdateService.
+	Version       uint64 `protobuf:"varint,5,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -3068,6 +3072,20 @@ func (x *RollbackService) GetKeepsRun() bool {
 		return x.KeepsRun
 	}
 	return false
+}
+
+func (x *RollbackService) GetSpec() *ServiceSpec {
+	if x != nil {
+		return x.Spec
+	}
+	return nil
+}
+
+func (x *RollbackService) GetVersion() uint64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
 }
 
 type AllocateService struct {
@@ -5875,11 +5893,13 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\tTakePorts\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12+\n" +
 	"\x05ports\x18\x02 \x03(\v2\x15.swarmnet.v1.PortSpecR\x05ports\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\x04R\aversion\"^\n" +
+	"\aversion\x18\x03 \x01(\x04R\aversion\"\xb2\x01\n" +
 	"\x0fRollbackService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amessage\x18\x02 \x01(\tR\amessage\x12!\n" +
-	"\tkeeps_run\x18\x03 \x01(\bB\x04\x90\xb5\x18\fR\bkeepsRun\"\x8e\x01\n" +
+	"\tkeeps_run\x18\x03 \x01(\bB\x04\x90\xb5\x18\fR\bkeepsRun\x122\n" +
+	"\x04spec\x18\x04 \x01(\v2\x18.swarmnet.v1.ServiceSpecB\x04\x90\xb5\x18\fR\x04spec\x12\x1e\n" +
+	"\aversion\x18\x05 \x01(\x04B\x04\x90\xb5\x18\fR\aversion\"\x8e\x01\n" +
 	"\x0fAllocateService\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\aversion\x18\x02 \x01(\x04R\aversion\x12$\n" +
@@ -6290,54 +6310,55 @@ var file_swarmnet_v1_command_proto_depIdxs = []int32{
 	85,  // 88: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
 	89,  // 89: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
 	90,  // 90: swarmnet.v1.TakePorts.ports:type_name -> swarmnet.v1.PortSpec
-	91,  // 91: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	90,  // 92: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	92,  // 93: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	31,  // 94: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
-	32,  // 95: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
-	93,  // 96: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
-	94,  // 97: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	95,  // 98: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
-	96,  // 99: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
-	97,  // 100: swarmnet.v1.ReportBinds.reports:type_name -> swarmnet.v1.BindReport
-	98,  // 101: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
-	64,  // 102: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	99,  // 103: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	100, // 104: swarmnet.v1.AssignTask.new_folders:type_name -> swarmnet.v1.Folder
-	101, // 105: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	102, // 106: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	103, // 107: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
-	53,  // 108: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	73,  // 109: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	99,  // 110: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	104, // 111: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	105, // 112: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	73,  // 113: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
-	104, // 114: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	58,  // 115: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	60,  // 116: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	66,  // 117: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	69,  // 118: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	70,  // 119: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	71,  // 120: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	73,  // 121: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	99,  // 122: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	61,  // 123: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	62,  // 124: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	63,  // 125: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	74,  // 126: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	106, // 127: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	94,  // 128: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	72,  // 129: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	107, // 130: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
-	93,  // 131: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
-	108, // 132: swarmnet.v1.SnapshotItem.bind_source:type_name -> swarmnet.v1.BindSource
-	57,  // 133: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	134, // [134:134] is the sub-list for method output_type
-	134, // [134:134] is the sub-list for method input_type
-	134, // [134:134] is the sub-list for extension type_name
-	134, // [134:134] is the sub-list for extension extendee
-	0,   // [0:134] is the sub-list for field type_name
+	89,  // 91: swarmnet.v1.RollbackService.spec:type_name -> swarmnet.v1.ServiceSpec
+	91,  // 92: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	90,  // 93: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	92,  // 94: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	31,  // 95: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
+	32,  // 96: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
+	93,  // 97: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
+	94,  // 98: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	95,  // 99: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	96,  // 100: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
+	97,  // 101: swarmnet.v1.ReportBinds.reports:type_name -> swarmnet.v1.BindReport
+	98,  // 102: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	64,  // 103: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	99,  // 104: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	100, // 105: swarmnet.v1.AssignTask.new_folders:type_name -> swarmnet.v1.Folder
+	101, // 106: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	102, // 107: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	103, // 108: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
+	53,  // 109: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	73,  // 110: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	99,  // 111: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	104, // 112: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	105, // 113: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	73,  // 114: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
+	104, // 115: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	58,  // 116: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	60,  // 117: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	66,  // 118: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	69,  // 119: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	70,  // 120: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	71,  // 121: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	73,  // 122: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	99,  // 123: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	61,  // 124: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	62,  // 125: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	63,  // 126: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	74,  // 127: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	106, // 128: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	94,  // 129: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	72,  // 130: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	107, // 131: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
+	93,  // 132: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
+	108, // 133: swarmnet.v1.SnapshotItem.bind_source:type_name -> swarmnet.v1.BindSource
+	57,  // 134: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	135, // [135:135] is the sub-list for method output_type
+	135, // [135:135] is the sub-list for method input_type
+	135, // [135:135] is the sub-list for extension type_name
+	135, // [135:135] is the sub-list for extension extendee
+	0,   // [0:135] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }

@@ -1564,7 +1564,7 @@ type UpdateNetworkRequest struct {
 	Spec *NetworkSpec `protobuf:"bytes,6,opt,name=spec,proto3" json:"spec,omitempty"`
 	// Network.meta.updated of the network that the new spec is based on.
 	Version uint64 `protobuf:"varint,7,opt,name=version,proto3" json:"version,omitempty"`
-	// Fields of spec to change, such as "encrypted".
+	// Fields of spec to change, such as "encrypted". A network stays encrypted or internal unless the mask names that.
 	UpdateMask    *fieldmaskpb.FieldMask `protobuf:"bytes,8,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2071,8 +2071,11 @@ type UpdateServiceRequest struct {
 	Spec *ServiceSpec `protobuf:"bytes,2,opt,name=spec,proto3" json:"spec,omitempty"`
 	// Service.meta.updated of the service that the new spec is based on.
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	// Fields of spec to change, such as "replicas" or "task.env".
-	UpdateMask    *fieldmaskpb.FieldMask `protobuf:"bytes,4,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
+	// Fields of spec to change, such as "replicas" or "task.env". An empty allow_from, allow_to or task.network_mode only
+	// removes the stored value if the mask has exactly that path.
+	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,4,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
+	// Lets a port without an address replace one that has an address. Otherwise it keeps that address, with a warning.
+	OpensPorts    bool `protobuf:"varint,5,opt,name=opens_ports,json=opensPorts,proto3" json:"opens_ports,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2133,6 +2136,13 @@ func (x *UpdateServiceRequest) GetUpdateMask() *fieldmaskpb.FieldMask {
 		return x.UpdateMask
 	}
 	return nil
+}
+
+func (x *UpdateServiceRequest) GetOpensPorts() bool {
+	if x != nil {
+		return x.OpensPorts
+	}
+	return false
 }
 
 type TakePortsRequest struct {
@@ -3924,13 +3934,15 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\n" +
 	"companions\x18\x03 \x03(\v2\x18.swarmnet.v1.ServiceSpecR\n" +
 	"companions\x12&\n" +
-	"\x0fmore_may_follow\x18\x04 \x01(\bR\rmoreMayFollow\"\xad\x01\n" +
+	"\x0fmore_may_follow\x18\x04 \x01(\bR\rmoreMayFollow\"\xce\x01\n" +
 	"\x14UpdateServiceRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12,\n" +
 	"\x04spec\x18\x02 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x12\x18\n" +
 	"\aversion\x18\x03 \x01(\x04R\aversion\x12;\n" +
 	"\vupdate_mask\x18\x04 \x01(\v2\x1a.google.protobuf.FieldMaskR\n" +
-	"updateMask\"k\n" +
+	"updateMask\x12\x1f\n" +
+	"\vopens_ports\x18\x05 \x01(\bR\n" +
+	"opensPorts\"k\n" +
 	"\x10TakePortsRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12+\n" +
 	"\x05ports\x18\x02 \x03(\v2\x15.swarmnet.v1.PortSpecR\x05ports\x12\x18\n" +

@@ -179,7 +179,7 @@ type ControlClient interface {
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
 	RebalanceServices(ctx context.Context, in *RebalanceServicesRequest, opts ...grpc.CallOption) (*RebalanceServicesResponse, error)
 	// RollbackService returns to the last version of the tasks that worked, and keeps the replicas and the policy. If
-	// there is no such version, it undoes the last change.
+	// there is no such version, it undoes the last change. It never opens anything.
 	RollbackService(ctx context.Context, in *ObjectRef, opts ...grpc.CallOption) (*Service, error)
 	// ListServices returns all services, without those that are being removed.
 	ListServices(ctx context.Context, in *ListServicesRequest, opts ...grpc.CallOption) (*ListServicesResponse, error)
@@ -870,7 +870,7 @@ type ControlServer interface {
 	// RebalanceServices replaces as few tasks as are needed to spread services evenly. Tasks with data stay.
 	RebalanceServices(context.Context, *RebalanceServicesRequest) (*RebalanceServicesResponse, error)
 	// RollbackService returns to the last version of the tasks that worked, and keeps the replicas and the policy. If
-	// there is no such version, it undoes the last change.
+	// there is no such version, it undoes the last change. It never opens anything.
 	RollbackService(context.Context, *ObjectRef) (*Service, error)
 	// ListServices returns all services, without those that are being removed.
 	ListServices(context.Context, *ListServicesRequest) (*ListServicesResponse, error)
