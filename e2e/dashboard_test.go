@@ -83,7 +83,8 @@ func TestE2EDashboardTellsTheTruth(t *testing.T) {
 	for _, width := range []int{1280, 360} {
 		b.screen(width, 800, "light")
 		const broken = `$$(".steps b, #details .facts .mono").filter(e => {
-			const text = document.createRange(); text.selectNodeContents(e); return text.getClientRects().length > 1
+			const text = document.createRange(); text.selectNodeContents(e);
+			return new Set([...text.getClientRects()].filter(r => r.width > 0).map(r => r.top)).size > 1
 		}).map(e => e.textContent).join(" ")`
 		if words := b.eval(broken); words != "" {
 			t.Errorf("at a width of %d, these take two lines: %v", width, words)
