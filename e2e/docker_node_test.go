@@ -68,7 +68,7 @@ func (d dockerNode) life() {
 		docker ps -a -f exited=137 --format '{{.Names}}'`, "d d")
 	d.says("docker container prune -f --filter label=other; docker ps -aq | wc -l", "Total reclaimed space: 0B 1")
 	d.tells("docker network ls -f dangling=maybe; docker network ls -f type=x; docker image prune -f --filter until=",
-		"filter 'dangling'", "filter 'type'", "filter 'until'")
+		"filter 'dangling=maybe'", "filter 'type=x'", "filter 'until='")
 	d.tells("docker container prune -f", "Deleted Containers")
 }
 

@@ -63,14 +63,6 @@ func (c Client) applyRecords(ctx context.Context, answers []Answer[*pb.ImageList
 	return err
 }
 
-// PruneImagesByNode prunes each node with containerd, and returns the removed images.
-func (c Client) PruneImagesByNode(ctx context.Context, req *pb.PruneImagesRequest) ([]Answer[*pb.ImageList], error) {
-	prune := func(ctx context.Context, api nodeAPI) (*pb.ImageList, error) {
-		return api.PruneImages(ctx, req)
-	}
-	return askNodes(ctx, c, runsContainerd, diskTimeout, prune)
-}
-
 // DiskUsageByNode measures all nodes, because one without containerd may still have volumes.
 func (c Client) DiskUsageByNode(ctx context.Context) ([]Answer[*pb.DiskUsage], error) {
 	measure := func(ctx context.Context, api nodeAPI) (*pb.DiskUsage, error) {

@@ -30,6 +30,11 @@ type Sandbox struct {
 	Message *pb.Sandbox `inspect:"-" json:"-"`
 }
 
+// Active reports whether it runs, or will run again by itself.
+func (s Sandbox) Active() bool {
+	return s.State == model.SandboxRunning || s.State == model.SandboxRestarting
+}
+
 // SandboxFrom converts a sandbox. That of a task gets the labels of its service and task.
 func SandboxFrom(m *pb.Sandbox) (Sandbox, error) {
 	s, err := wire.SandboxFromProto(m)
@@ -56,7 +61,11 @@ func (c Client) Sandboxes(ctx context.Context) ([]Sandbox, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := local.ListSandboxes(ctx, &pb.ListSandboxesRequest{All: true})
+	return listSandboxes(ctx, local, false)
+}
+
+func listSandboxes(ctx context.Context, local pb.LocalClient, endedTasks bool) ([]Sandbox, error) {
+	r, err := local.ListSandboxes(ctx, &pb.ListSandboxesRequest{All: true, EndedTasks: endedTasks})
 	if err != nil {
 		return nil, err
 	}

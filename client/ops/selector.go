@@ -1,6 +1,7 @@
 package ops
 
 import (
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -41,15 +42,21 @@ func NetworksOf(s model.ServiceSpec) *pb.Selector {
 	return anyOf
 }
 
-// Filtered selects the objects that can pass the filters id, name and label of a command. It uses one of them.
-func Filtered(ids, namePrefixes, labels []string) *pb.Selector {
-	switch {
-	case len(ids) > 0:
-		return &pb.Selector{IdPrefixes: ids}
-	case len(namePrefixes) > 0:
-		return &pb.Selector{NamePrefixes: namePrefixes}
-	case len(labels) > 0:
-		return Labelled(labels[0]) // an object needs all of them
+// FilteredBy selects the objects that can pass some filters. It uses the first of the keys that has values. They may be
+// id, label, names, and name if that means a prefix.
+func FilteredBy(args filter.Args, keys ...string) *pb.Selector {
+	for _, key := range keys {
+		switch values := args[key]; {
+		case len(values) == 0:
+		case key == "id":
+			return &pb.Selector{IdPrefixes: values}
+		case key == "name":
+			return &pb.Selector{NamePrefixes: values}
+		case key == "names":
+			return &pb.Selector{Names: values}
+		case key == "label":
+			return Labelled(values[0]) // an object needs all of them
+		}
 	}
 	return nil
 }

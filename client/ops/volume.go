@@ -5,9 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
-
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -62,28 +59,6 @@ func (c Client) VolumeWarnings(ctx context.Context, spec model.TaskSpec) []strin
 	}
 	r, _ := pb.NewImagesClient(conn).CheckVolumes(ctx, req) // it only serves warnings
 	return slices.Concat(r.GetWarnings(), secondWriters(spec, r.GetWriters()))
-}
-
-// PruneVolumes deletes the node's unused volumes whose labels pass, and returns their names. Unless all is set, it
-// deletes only anonymous ones. Volumes with a device stay, because they take no room.
-func PruneVolumes(ctx context.Context, api pb.ImagesClient, all bool, pass func(labels map[string]string) bool,
-) (deleted []string, err error) {
-	list, err := api.ListVolumes(ctx, &pb.ListVolumesRequest{})
-	for _, m := range list.GetVolumes() {
-		o := m.GetOptions()
-		_, anonymous := o.GetLabels()[model.AnonymousVolumeLabel]
-		if len(m.GetUsers()) > 0 || o.GetDevice() != "" || !all && !anonymous || !pass(o.GetLabels()) {
-			continue
-		}
-		switch _, err := api.RemoveVolume(ctx, &pb.ObjectRef{Ref: m.GetName()}); status.Code(err) {
-		case codes.OK:
-			deleted = append(deleted, m.GetName())
-		case codes.NotFound, codes.FailedPrecondition: // another client has removed or mounted it
-		default:
-			return deleted, err
-		}
-	}
-	return deleted, err
 }
 
 // ListHolds returns the mounts whose data keeps the slots of some services, or of all, on their nodes.

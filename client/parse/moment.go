@@ -10,6 +10,9 @@ import (
 // momentLayouts are the accepted formats of a time. If the zone is missing, it is that of now.
 var momentLayouts = []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02T15:04", "2006-01-02Z07:00", "2006-01-02"}
 
+// MomentForms describes the texts that Moment accepts.
+const MomentForms = "a time like 2006-01-02T15:04:05Z, seconds since 1970, or a duration before now like 10m"
+
 // Moment parses --since and --until. It accepts a time such as 2006-01-02T15:04:05Z, seconds since 1970 with an
 // optional fraction, and a duration before now such as 90s. An empty string gives the zero time.
 func Moment(flag, s string, now time.Time) (time.Time, error) {
@@ -31,7 +34,7 @@ func Moment(flag, s string, now time.Time) (time.Time, error) {
 			return time.Unix(seconds, nanos), nil
 		}
 	}
-	return time.Time{}, fmt.Errorf("--%s %q: expected a time like 2006-01-02T15:04:05Z, seconds since 1970, or a duration before now like 10m", flag, s)
+	return time.Time{}, fmt.Errorf("--%s %q: expected %s", flag, s, MomentForms)
 }
 
 func digits(s string) bool {

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
+	"github.com/swarmnet/swarmnet/client/filter"
+	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -24,12 +26,9 @@ func TestUnknownKeysWithAValueAreNamed(t *testing.T) {
 
 func TestFiltersHaveTwoForms(t *testing.T) {
 	for _, text := range []string{`{"label":{"b=2":true,"a":true},"name":{}}`, `{"label":["a","b=2"],"name":[]}`} {
-		f, err := parseFilters(text, []string{"label", "name"})
-		if err != nil || !reflect.DeepEqual(f, filters{"label": {"a", "b=2"}}) {
+		f, err := parseFilters(text)
+		if err != nil || !reflect.DeepEqual(f, filter.Args{"label": {"a", "b=2"}}) {
 			t.Fatalf("%s gives %v, %v", text, f, err)
-		}
-		if !f.labels("label", map[string]string{"a": "", "b": "2"}) || f.labels("label", map[string]string{"b": "2"}) {
-			t.Errorf("%v does not ask for all labels", f)
 		}
 	}
 }
@@ -62,15 +61,13 @@ func FuzzServiceRequest(f *testing.F) {
 func FuzzFilters(f *testing.F) {
 	f.Add(`{"label":{"a=b":true},"name":["(a"]}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		got, err := parseFilters(text, []string{"label", "name"})
+		args, err := parseFilters(text)
+		if err == nil {
+			_, err = ops.NetworkFilters().Compile(args)
+		}
 		if err != nil {
 			if status, message := describe(err); status != http.StatusBadRequest {
 				t.Errorf("refused with %d %s", status, message)
-			}
-		}
-		for _, v := range got["name"] {
-			if !matches(v, "a"+v) {
-				t.Errorf("%q is no part of a name that has it", v)
 			}
 		}
 	})

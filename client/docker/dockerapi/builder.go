@@ -20,7 +20,7 @@ func (c *call) configureBuilder(api nodeAPI, b box) error {
 		path   = "etc/buildkit/buildkitd.toml"
 		config = "[dns]\nnameservers = [\"127.0.0.11\"]\n"
 	)
-	if !strings.HasPrefix(b.Spec.Name, buildx.Prefix) || b.active() || b.Spec.Mode == model.ModeHost {
+	if !strings.HasPrefix(b.Spec.Name, buildx.Prefix) || b.Active() || b.Spec.Mode == model.ModeHost {
 		return nil
 	}
 	_, err := api.StatFile(c.ctx, &pb.FileRef{Ref: string(b.ID), Path: "/" + path})

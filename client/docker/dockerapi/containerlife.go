@@ -25,7 +25,7 @@ import (
 // until a start is over.
 func (b box) underWay() bool {
 	starting := b.Service == "" && b.State == model.SandboxCreated && b.Status.State >= model.TaskAssigned
-	return starting || b.active()
+	return starting || b.Active()
 }
 
 func (c *call) startContainer(api nodeAPI, b box) error {
@@ -36,14 +36,14 @@ func (c *call) startContainer(api nodeAPI, b box) error {
 		return err
 	}
 	_, err := api.StartSandbox(c.ctx, b.ref())
-	if status.Code(err) == codes.FailedPrecondition && b.Spec.AutoRemove && !b.active() {
+	if status.Code(err) == codes.FailedPrecondition && b.Spec.AutoRemove && !b.Active() {
 		// The client waits for the removal.
 		_, _ = api.RemoveSandbox(context.WithoutCancel(c.ctx), &pb.RemoveSandboxRequest{Ref: string(b.ID)})
 	}
 	if err != nil {
 		return startFailure(b, err)
 	}
-	return c.changed(!b.active())
+	return c.changed(!b.Active())
 }
 
 // startFailure adds the words from which the docker CLI takes its exit status, 127 or 126.
@@ -103,7 +103,7 @@ func (c *call) stopContainer(api nodeAPI, b box) error {
 
 // restartContainer only stops a task, if its service will start another.
 func (c *call) restartContainer(api nodeAPI, b box) error {
-	if b.Service != "" && b.active() && b.Spec.Task.Restart.Condition != model.RestartNone {
+	if b.Service != "" && b.Active() && b.Spec.Task.Restart.Condition != model.RestartNone {
 		return c.stopContainer(api, b)
 	}
 	req, err := c.stopRequest(b)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,16 +18,25 @@ import (
 )
 
 func (c *call) listContainers(api nodeAPI) error {
-	f, err := c.filters(append(ops.SandboxFilterKeys(), "label")...)
+	args, err := c.filters()
 	if err != nil {
 		return err
 	}
 	for _, key := range []string{"since", "before"} { // older clients have them in the query
 		if ref := c.query(key); ref != "" {
-			f[key] = append(f[key], ref)
+			args.Add(key, ref)
 		}
 	}
-	parsed, err := c.parseBoxFilters(api, f)
+	var v boxView // of the current page
+	facts := ops.SandboxFacts{
+		Images: func() (ops.SandboxImages, error) { return v.images, v.imagesErr },
+		Node:   func() string { return v.node },
+		Find: func(ref string) (ops.Sandbox, error) {
+			b, err := c.findBox(api, ref)
+			return b.Sandbox, err
+		},
+	}
+	pass, err := facts.Filters().Compile(args)
 	if err != nil {
 		return err
 	}
@@ -37,16 +45,18 @@ func (c *call) listContainers(api nodeAPI) error {
 		return invalid("limit: %q is not a number", c.query("limit"))
 	}
 	out := c.list()
-	return out.end(c.boxPages(func(page []box) error {
-		if !c.flag("all") && limit <= 0 && len(f["status"]) == 0 {
-			page = slices.DeleteFunc(page, func(b box) bool { return !b.active() })
+	return out.end(c.boxPages(func(page []box) (err error) {
+		if !c.flag("all") && limit <= 0 && !ops.SelectsStopped(args) {
+			page = slices.DeleteFunc(page, func(b box) bool { return !b.Active() })
 		}
-		v, err := c.viewOf(api, page...)
+		v, err = c.viewOf(api, page...)
 		if err != nil {
 			return err
 		}
 		for _, b := range page {
-			if s := v.summary(b, time.Now()); (limit <= 0 || out.sent < limit) && f.matchBox(parsed, b, s) {
+			s := v.summary(b, time.Now())
+			listed := ops.ListedSandbox{Sandbox: b.Sandbox, Networks: slices.Collect(maps.Keys(s.NetworkSettings.Networks))}
+			if (limit <= 0 || out.sent < limit) && pass(listed) {
 				if err := send(out, s); err != nil {
 					return err
 				}
@@ -54,51 +64,6 @@ func (c *call) listContainers(api nodeAPI) error {
 		}
 		return nil
 	}))
-}
-
-// parseBoxFilters checks the filters of a list. It leaves the key is-task with the value true or false.
-func (c *call) parseBoxFilters(api nodeAPI, f filters) (out ops.SandboxFilters, err error) {
-	out = ops.SandboxFilters{Names: map[string]*regexp.Regexp{}, Created: map[string]time.Time{}}
-	for _, v := range f["name"] {
-		if out.Names[v], err = regexp.Compile(v); err != nil {
-			return out, invalid("invalid filter 'name=%s': %v", v, err)
-		}
-	}
-	for _, v := range slices.Concat(f["since"], f["before"]) {
-		b, err := c.findBox(api, v)
-		if err != nil {
-			return out, err
-		}
-		out.Created[v] = b.Meta.CreatedAt
-	}
-	for key, check := range map[string]func(string) error{
-		"status": func(v string) error { return container.ValidateContainerState(container.ContainerState(v)) },
-		"health": func(v string) error { return container.ValidateHealthStatus(container.HealthStatus(v)) },
-		"exited": func(v string) error { _, err := strconv.Atoi(v); return err },
-	} {
-		for _, v := range f[key] {
-			if check(v) != nil {
-				return out, invalid("invalid filter '%s=%s'", key, v)
-			}
-		}
-	}
-	task, err := f.truth("is-task", false)
-	if len(f["is-task"]) > 0 {
-		f["is-task"] = []string{strconv.FormatBool(task)}
-	}
-	return out, err
-}
-
-func (f filters) matchBox(parsed ops.SandboxFilters, b box, s container.Summary) bool {
-	networks := slices.Collect(maps.Keys(s.NetworkSettings.Networks))
-	for _, key := range ops.SandboxFilterKeys() {
-		if !f.match(key, func(v string) bool {
-			return parsed.Match(b.Sandbox, networks, key, v) || key == "ancestor" && beginsDigest(s.ImageID, v)
-		}) {
-			return false
-		}
-	}
-	return f.labels("label", s.Labels)
 }
 
 func (v boxView) summary(b box, now time.Time) container.Summary {

@@ -3,9 +3,7 @@ package dockerapi
 import (
 	"cmp"
 	"net/http"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/moby/moby/api/types/container"
 	"google.golang.org/grpc/codes"
@@ -16,6 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
+	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -34,11 +33,6 @@ func boxFrom(m *pb.Sandbox) (box, error) {
 }
 
 func (b box) ref() *pb.ObjectRef { return &pb.ObjectRef{Ref: string(b.ID)} }
-
-// active reports whether it runs, or will run again by itself.
-func (b box) active() bool {
-	return b.State == model.SandboxRunning || b.State == model.SandboxRestarting
-}
 
 func (b box) mustRun() error {
 	if b.State != model.SandboxRunning {
@@ -126,13 +120,13 @@ func (c *call) createContainer(api nodeAPI) error {
 	if err != nil {
 		return err
 	}
-	im, name, err := all.find(req.Image)
+	im, name, err := all.Find(req.Image)
 	if err != nil {
 		return err
 	}
 	written := req.Image
 	req.Image = name
-	spec, notes, err := dockerspec.SandboxFromDocker(req, im.config())
+	spec, notes, err := dockerspec.SandboxFromDocker(req, imageConfig(im))
 	if err != nil {
 		return err
 	}
@@ -149,7 +143,7 @@ func (c *call) createContainer(api nodeAPI) error {
 		}
 	}
 	req.Image = written
-	spec.DockerForm = dockerspec.SandboxForm(req, spec, im.config())
+	spec.DockerForm = dockerspec.SandboxForm(req, spec, imageConfig(im))
 	spec.Name = strings.TrimPrefix(c.query("name"), "/")
 	for i := range spec.Networks {
 		warnings = append(warnings, c.fitAttachment(api, &spec.Networks[i])...)
@@ -201,7 +195,7 @@ func (c *call) removeContainer(api nodeAPI, b box) error {
 	}
 	req := &pb.RemoveSandboxRequest{Ref: string(b.ID), Force: c.flag("force"), Volumes: c.flag("v")}
 	_, err := api.RemoveSandbox(c.ctx, req)
-	if status.Code(err) == codes.FailedPrecondition && b.active() && b.Service == "" && b.Adoption == nil {
+	if status.Code(err) == codes.FailedPrecondition && b.Active() && b.Service == "" && b.Adoption == nil {
 		return fail(http.StatusConflict, "cannot remove container %q: container is running: stop it, or force it",
 			"/"+b.Spec.Name)
 	} else if err != nil {
@@ -210,45 +204,14 @@ func (c *call) removeContainer(api nodeAPI, b box) error {
 	return c.reply(http.StatusNoContent, nil)
 }
 
-func (c *call) pruneContainers(api nodeAPI) error {
-	f, err := c.filters("label", "label!", "until")
-	if err != nil {
+func (c *call) pruneContainers(nodeAPI) error {
+	p := ops.Prune{Tasks: true, Measure: true, AtOnce: parallel.Width}
+	if err := c.readPruneFilters(&p, ops.PruneOfSandboxes); err != nil {
 		return err
 	}
-	until, err := f.until(time.Now())
+	pruned, err := c.ops.PruneSandboxes(c.ctx, p)
 	if err != nil {
-		return err
+		return withoutContainerd(err)
 	}
-	all, err := c.boxes(func(b box) bool {
-		return (b.State == model.SandboxExited || b.Service == "" && !b.active()) && b.Meta.CreatedAt.Before(until)
-	})
-	if err != nil {
-		return err
-	}
-	view, err := c.viewOf(api, all...)
-	if len(f["label!"]) > 0 { // the label of an image may protect a container
-		err = cmp.Or(err, view.imagesErr)
-	}
-	if err != nil {
-		return err
-	}
-	var written *pb.ContainerSizesResponse
-	if slices.ContainsFunc(all, func(b box) bool { return b.Spec.Task.Container != nil }) {
-		written, _ = api.ContainerSizes(c.ctx, &pb.ContainerSizesRequest{}) // the prune works without the figure
-	}
-	var report container.PruneReport
-	for _, b := range all {
-		if config, _ := view.settings(b); !f.prunable(config.Labels) {
-			continue
-		}
-		switch _, err := api.RemoveSandbox(c.ctx, &pb.RemoveSandboxRequest{Ref: string(b.ID)}); status.Code(err) {
-		case codes.OK:
-			report.ContainersDeleted = append(report.ContainersDeleted, string(b.ID))
-			report.SpaceReclaimed += uint64(written.GetSizes()[string(b.ID)])
-		case codes.NotFound, codes.FailedPrecondition: // another client has removed or started it
-		default:
-			return err
-		}
-	}
-	return c.reply(http.StatusOK, report)
+	return c.reply(http.StatusOK, container.PruneReport{ContainersDeleted: pruned.Removed, SpaceReclaimed: pruned.Reclaimed})
 }

@@ -27,9 +27,8 @@ import (
 type boxView struct {
 	node      string
 	hostname  string // of the node
-	images    imageSet
+	images    ops.SandboxImages
 	imagesErr error
-	runs      map[string]string // see pb.ImageList.Containers
 	networks  map[model.NetworkID]model.Network
 	volumes   map[string]string // their directories
 }
@@ -87,27 +86,14 @@ func (v *boxView) readImages(c *call, api nodeAPI) {
 }
 
 func (v *boxView) setImages(list *pb.ImageList, err error) {
-	v.images, v.runs, v.imagesErr = imageSetOf(list), list.GetContainers(), err
+	v.images, v.imagesErr = ops.SandboxImagesOf(list), err
 }
 
-// image returns the image that a container runs. Before its first start, that is the image of its tag.
-func (v boxView) image(b box) nodeImage {
-	digest := v.runs[string(b.ID)]
-	if digest == "" {
-		im, _, _ := v.images.find(b.Spec.Task.Image())
-		return im
-	}
-	for _, im := range v.images {
-		if im.GetDigest() == digest {
-			return im
-		}
-	}
-	return nodeImage{Image: &pb.Image{Digest: digest}} // it was removed by force
-}
+func (v boxView) image(b box) ops.NodeImage { return v.images.Of(b.Sandbox) }
 
 // listedImage returns the name of a container's image, or its id if the name has come to mean another.
 func (v boxView) listedImage(b box, name string) string {
-	named, _, _ := v.images.find(b.Spec.Task.Image())
+	named, _, _ := v.images.Find(b.Spec.Task.Image())
 	if runs := v.image(b).GetDigest(); runs != named.GetDigest() {
 		return runs
 	}
@@ -123,7 +109,7 @@ func (v boxView) settings(b box) (*container.Config, *container.HostConfig) {
 		first := v.networkName(b.Spec.Networks[0].Network)
 		b.Spec.Networks = []model.NetworkAttachment{{Network: model.NetworkID(first)}}
 	}
-	c, h := dockerspec.SandboxToDocker(b.Spec, v.image(b).config())
+	c, h := dockerspec.SandboxToDocker(b.Spec, imageConfig(v.image(b)))
 	switch b.Spec.Mode {
 	case model.ModeHost:
 		c.Hostname = cmp.Or(c.Hostname, v.hostname)
@@ -189,7 +175,7 @@ func (b box) ports(c *container.Config) network.PortMap {
 
 func (b box) state(c *container.Config) *container.State {
 	s := &container.State{
-		Status: container.ContainerState(b.State.String()), Running: b.active(),
+		Status: container.ContainerState(b.State.String()), Running: b.Active(),
 		Restarting: b.State == model.SandboxRestarting, ExitCode: b.Status.ExitCode,
 		OOMKilled: b.Status.Why().Code == model.CauseOutOfMemory,
 		StartedAt: b.Started.UTC().Format(time.RFC3339Nano), FinishedAt: b.Finished.UTC().Format(time.RFC3339Nano),

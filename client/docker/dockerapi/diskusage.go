@@ -68,10 +68,10 @@ func (c *call) imageUsage(api nodeAPI, out *diskUsage) error {
 	}
 	users := map[string]int64{}
 	err := c.eachBox(func(b box) { users[v.image(b).GetDigest()]++ })
-	for _, im := range v.images {
+	for _, im := range v.images.ImageSet {
 		out.LayersSize += im.GetSize()
 		out.Images = append(out.Images, image.Summary{
-			ID: im.GetDigest(), RepoTags: im.tags, RepoDigests: im.digests, Created: im.GetCreated().GetSeconds(),
+			ID: im.GetDigest(), RepoTags: im.Tags, RepoDigests: im.Digests, Created: im.GetCreated().GetSeconds(),
 			Labels: im.GetConfig().GetLabels(), Size: im.GetSize(), Containers: users[im.GetDigest()],
 		})
 	}

@@ -25,7 +25,7 @@ func (v boxView) endpoints(b box) map[string]*network.EndpointSettings {
 		}
 		name := v.networkName(e.Network)
 		d := dockerspec.EndpointToDocker(e, asked, v.networks[e.Network])
-		if !b.active() { // another container may have its addresses
+		if !b.Active() { // another container may have its addresses
 			d = &network.EndpointSettings{
 				NetworkID: d.NetworkID, Aliases: d.Aliases, GwPriority: d.GwPriority, IPAMConfig: d.IPAMConfig,
 				MacAddress: fixedMAC(asked),

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -42,6 +43,9 @@ func describe(err error) (int, string) {
 		return http.StatusBadRequest, note.Field + ": " + note.Text
 	}
 	if _, ok := errors.AsType[*model.FieldError](err); ok {
+		return http.StatusBadRequest, err.Error()
+	}
+	if _, ok := errors.AsType[*filter.Error](err); ok {
 		return http.StatusBadRequest, err.Error()
 	}
 	message := ops.Message(err)

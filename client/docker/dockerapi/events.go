@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -23,14 +24,13 @@ type eventSource struct {
 }
 
 func (c *call) events() error {
-	f, err := c.filters("config", "container", "daemon", "event", "image", "label", "network", "node", "plugin",
-		"scope", "secret", "service", "type", "volume")
+	args, pass, err := compileFilters(c, eventFilters())
 	if err != nil {
 		return err
 	}
 	g, ctx := panics.WithContext(c.ctx)
 	c.ctx = ctx
-	sources, err := c.eventSources(f)
+	sources, err := c.eventSources(args)
 	if err != nil {
 		return err
 	}
@@ -51,7 +51,7 @@ func (c *call) events() error {
 					return err
 				}
 				for _, m := range s.translate(e) {
-					if !f.matchEvent(m) {
+					if !pass(m) {
 						continue
 					}
 					err = send(withOldFields(m))
@@ -65,7 +65,7 @@ func (c *call) events() error {
 	return g.Wait()
 }
 
-func (c *call) eventSources(f filters) ([]eventSource, error) {
+func (c *call) eventSources(args filter.Args) ([]eventSource, error) {
 	req := &pb.EventsRequest{Containers: true}
 	for name, field := range map[string]**timestamppb.Timestamp{"since": &req.SinceTime, "until": &req.Until} {
 		if t, err := c.moment(name); err != nil {
@@ -84,7 +84,10 @@ func (c *call) eventSources(f filters) ([]eventSource, error) {
 	}
 	node := nodeEvents{c, nodeAPI{pb.NewLocalClient(conn), pb.NewImagesClient(conn)}, map[string]*followed{}}
 	sources := []eventSource{{local, node.translate}}
-	if !f.is("scope", "swarm") || !f.is("type", clusterKinds()...) {
+	admits := func(key string, values ...string) bool {
+		return !args.Has(key) || slices.ContainsFunc(args[key], func(v string) bool { return slices.Contains(values, strings.ToLower(v)) })
+	}
+	if !admits("scope", "swarm") || !admits("type", clusterKinds()...) {
 		return sources, nil
 	}
 	cluster, err := accepted(pb.NewControlClient(conn).Events(c.ctx, req))
@@ -112,21 +115,29 @@ func clusterEvent(e *pb.Event) []events.Message {
 	return []events.Message{message(e, "swarm")}
 }
 
-func (f filters) matchEvent(m events.Message) bool {
-	a := m.Actor
-	for _, kind := range append(clusterKinds(), "container", "daemon", "plugin", "volume") {
-		about := func(v string) bool {
-			return kind == string(m.Type) && (strings.HasPrefix(a.ID, v) || strings.HasPrefix(a.Attributes["name"], v))
-		}
-		if !f.match(kind, about) {
-			return false
-		}
+// eventFilters returns the filters of Docker's events. Any type and action is accepted, because tools also ask for those
+// of other engines.
+func eventFilters() filter.Table[events.Message] {
+	table := filter.Table[events.Message]{
+		"type":  filter.Equal(func(m events.Message) string { return string(m.Type) }),
+		"scope": filter.OneOf([]string{"local", "swarm"}, func(m events.Message) string { return m.Scope }),
+		"label": filter.Label(func(m events.Message) map[string]string { return m.Actor.Attributes }),
+		"event": filter.Text(func(m events.Message, action string) bool {
+			verb, _, _ := strings.Cut(string(m.Action), ":")
+			return action == string(m.Action) || action == verb
+		}),
+		"image": filter.Text(func(m events.Message, name string) bool {
+			image := m.Actor.Attributes["image"]
+			return image == name || strings.HasPrefix(image, name+":")
+		}),
 	}
-	image := a.Attributes["image"]
-	verb, _, _ := strings.Cut(string(m.Action), ":")
-	return f.is("type", string(m.Type)) && f.is("event", string(m.Action), verb) && f.is("scope", m.Scope) &&
-		f.labels("label", a.Attributes) &&
-		f.match("image", func(v string) bool { return image == v || strings.HasPrefix(image, v+":") })
+	for _, kind := range append(clusterKinds(), "container", "daemon", "plugin", "volume") {
+		table[kind] = filter.Text(func(m events.Message, prefix string) bool {
+			isNamed := strings.HasPrefix(m.Actor.ID, prefix) || strings.HasPrefix(m.Actor.Attributes["name"], prefix)
+			return kind == string(m.Type) && isNamed
+		})
+	}
+	return table
 }
 
 // withOldFields adds the fields that events of containers have had since before there were others.

@@ -7,11 +7,9 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/moby/moby/api/types/image"
 	"github.com/moby/moby/api/types/jsonstream"
-	"google.golang.org/protobuf/types/known/timestamppb"
 
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/model"
@@ -65,7 +63,7 @@ func (c *call) pullImage(api nodeAPI) error {
 		}
 	}
 	result := "Status: Downloaded newer image for "
-	if old, _, _ := before.find(req.GetImage()); old.GetDigest() == m.GetImage().GetDigest() {
+	if old, _, _ := before.Find(req.GetImage()); old.GetDigest() == m.GetImage().GetDigest() {
 		result = "Status: Image is up to date for "
 	}
 	_ = out.Encode(jsonstream.Message{Status: "Digest: " + m.GetImage().GetDigest()})
@@ -107,7 +105,7 @@ func (c *call) removeImage(api nodeAPI) error {
 	if before.imagesErr != nil {
 		return before.imagesErr
 	}
-	im, name, err := before.images.find(c.ref())
+	im, name, err := before.images.Find(c.ref())
 	if err != nil {
 		return err
 	}
@@ -116,26 +114,26 @@ func (c *call) removeImage(api nodeAPI) error {
 		return err
 	}
 	req := &pb.RemoveImageRequest{Ref: c.ref(), Force: c.flag("force")}
-	if req.Untag, err = im.guard(req, slices.Contains(im.tags, name), users); err != nil {
+	if req.Untag, err = guardImage(im, req, slices.Contains(im.Tags, name), users); err != nil {
 		return err
 	}
 	if _, err := api.RemoveImage(c.ctx, req); err != nil {
 		return conflict(err)
 	}
 	after, _ := c.images(api)
-	return c.reply(http.StatusOK, im.removal(after))
+	return c.reply(http.StatusOK, removalOf(im, after))
 }
 
-// guard applies Docker's rules to a removal. Even by force, the image of a running container can only lose its tags.
-func (im nodeImage) guard(req *pb.RemoveImageRequest, byTag bool, users []box) (untag bool, err error) {
+// guardImage applies Docker's rules to a removal. Even by force, the image of a running container can only lose its tags.
+func guardImage(im ops.NodeImage, req *pb.RemoveImageRequest, byTag bool, users []box) (untag bool, err error) {
 	refuse := func(format string, args ...any) (bool, error) {
 		return false, fail(http.StatusConflict, "conflict: image %s %s", req.GetRef(), fmt.Sprintf(format, args...))
 	}
-	byID := !byTag && beginsDigest(im.GetDigest(), req.GetRef())
-	keepsAName := byTag && len(im.tags) > 1 || !byID && len(im.digests) > 1
-	running := slices.IndexFunc(users, box.active)
+	byID := !byTag && ops.BeginsDigest(im.GetDigest(), req.GetRef())
+	keepsAName := byTag && len(im.Tags) > 1 || !byID && len(im.Digests) > 1
+	running := slices.IndexFunc(users, box.Active)
 	// An ended task never starts again, and the daemon knows whether it still has files.
-	startable := slices.IndexFunc(users, func(b box) bool { return b.active() || b.Service == "" })
+	startable := slices.IndexFunc(users, func(b box) bool { return b.Active() || b.Service == "" })
 	switch {
 	case keepsAName:
 		return false, nil
@@ -144,7 +142,7 @@ func (im nodeImage) guard(req *pb.RemoveImageRequest, byTag bool, users []box) (
 			model.ShortID(users[running].ID))
 	case req.GetForce():
 		return running >= 0, nil
-	case byID && len(im.tags) > 1:
+	case byID && len(im.Tags) > 1:
 		return refuse("has several names: remove each, or force it")
 	case startable >= 0:
 		return refuse("is used by container %s: remove that first, or use --force",
@@ -153,12 +151,12 @@ func (im nodeImage) guard(req *pb.RemoveImageRequest, byTag bool, users []box) (
 	return false, nil
 }
 
-// removal lists what of an image is no longer among the others.
-func (im nodeImage) removal(others imageSet) []image.DeleteResponse {
+// removalOf lists what of an image is no longer among the others.
+func removalOf(im ops.NodeImage, others ops.ImageSet) []image.DeleteResponse {
 	out := []image.DeleteResponse{}
-	left, _, gone := others.find(im.GetDigest())
-	for _, name := range im.tags {
-		if !slices.Contains(left.tags, name) {
+	left, _, gone := others.Find(im.GetDigest())
+	for _, name := range im.Tags {
+		if !slices.Contains(left.Tags, name) {
 			out = append(out, image.DeleteResponse{Untagged: name})
 		}
 	}
@@ -169,39 +167,18 @@ func (im nodeImage) removal(others imageSet) []image.DeleteResponse {
 }
 
 func (c *call) pruneImages(api nodeAPI) error {
-	f, err := c.filters("dangling", "label", "label!", "until")
+	var p ops.Prune
+	if err := c.readPruneFilters(&p, ops.PruneOfImages); err != nil {
+		return err
+	}
+	removed, err := ops.PruneImages(c.ctx, api, p)
 	if err != nil {
-		return err
-	}
-	until, err := f.until(time.Now())
-	dangling, err2 := f.truth("dangling", true)
-	if err = cmp.Or(err, err2); err != nil {
-		return err
-	}
-	req := &pb.PruneImagesRequest{All: !dangling}
-	if len(f["until"]) > 0 {
-		req.Until = timestamppb.New(until)
-	}
-	before, err := c.images(api)
-	if err != nil {
-		return err
-	}
-	for _, im := range before {
-		if f.prunable(im.GetConfig().GetLabels()) {
-			req.Digests = append(req.Digests, im.GetDigest())
-		}
-	}
-	if len(req.GetDigests()) == 0 {
-		return c.reply(http.StatusOK, image.PruneReport{})
-	}
-	removed, err := api.PruneImages(c.ctx, req)
-	if err != nil {
-		return err
+		return withoutContainerd(err)
 	}
 	after, _ := c.images(api)
 	report := image.PruneReport{SpaceReclaimed: uint64(removed.GetReclaimed())}
-	for _, im := range imageSetOf(removed) {
-		report.ImagesDeleted = append(report.ImagesDeleted, im.removal(after)...)
+	for _, im := range ops.ImageSetOf(removed.GetImages()) {
+		report.ImagesDeleted = append(report.ImagesDeleted, removalOf(im, after)...)
 	}
 	return c.reply(http.StatusOK, report)
 }

@@ -31,11 +31,11 @@ func (c *call) loadImages(api nodeAPI) (err error) {
 	for _, line := range list.GetWarnings() {
 		err = out.Encode(jsonstream.Message{Stream: "WARNING: " + line + "\n"})
 	}
-	for _, im := range imageSetOf(list) {
-		if len(im.tags) == 0 {
+	for _, im := range ops.ImageSetOf(list.GetImages()) {
+		if len(im.Tags) == 0 {
 			err = out.Encode(jsonstream.Message{Stream: "Loaded image ID: " + im.GetDigest() + "\n"})
 		}
-		for _, name := range im.tags {
+		for _, name := range im.Tags {
 			err = out.Encode(jsonstream.Message{Stream: "Loaded image: " + name + "\n"})
 		}
 	}

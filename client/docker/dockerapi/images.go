@@ -3,7 +3,6 @@ package dockerapi
 import (
 	"cmp"
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -15,78 +14,35 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/client/ops"
-	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// nodeImage is an image with all its names. Its id is its digest, as if Docker kept its images in containerd.
-type nodeImage struct {
-	*pb.Image
-	tags, digests []string
-}
-
-type imageSet []nodeImage
-
-func imageSetOf(list *pb.ImageList) (all imageSet) {
-	for _, m := range list.GetImages() {
-		i := slices.IndexFunc(all, func(im nodeImage) bool { return im.GetDigest() == m.GetDigest() })
-		if i < 0 {
-			i, all = len(all), append(all, nodeImage{m, []string{}, []string{}})
-		}
-		im := &all[i]
-		if m.GetTag() != "" {
-			im.tags = append(im.tags, m.GetRepository()+":"+m.GetTag())
-		}
-		if name := m.GetRepository() + "@" + m.GetDigest(); !slices.Contains(im.digests, name) {
-			im.digests = append(im.digests, name)
-		}
-	}
-	return all
-}
-
-func (c *call) images(api nodeAPI) (imageSet, error) {
+func (c *call) images(api nodeAPI) (ops.ImageSet, error) {
 	list, err := c.imageList(api, &pb.ListImagesRequest{})
-	return imageSetOf(list), err
+	return ops.ImageSetOf(list.GetImages()), err
 }
 
 // imagesNamed returns a set in which find gives the same result for ref as among all images.
-func (c *call) imagesNamed(api nodeAPI, ref string) (imageSet, error) {
+func (c *call) imagesNamed(api nodeAPI, ref string) (ops.ImageSet, error) {
 	list, err := c.imageList(api, &pb.ListImagesRequest{Name: ref})
-	return imageSetOf(list), err
+	return ops.ImageSetOf(list.GetImages()), err
 }
 
 func (c *call) imageList(api nodeAPI, req *pb.ListImagesRequest) (*pb.ImageList, error) {
 	list, err := api.ListImages(c.ctx, req)
+	return list, withoutContainerd(err)
+}
+
+// withoutContainerd gives Docker's status to the refusal of a node that has no containerd.
+func withoutContainerd(err error) error {
 	if status.Code(err) == codes.FailedPrecondition {
-		err = fail(http.StatusServiceUnavailable, "%s", ops.Message(err))
+		return fail(http.StatusServiceUnavailable, "%s", ops.Message(err))
 	}
-	return list, err
+	return err
 }
 
-func beginsDigest(digest, ref string) bool {
-	id := strings.TrimPrefix(ref, "sha256:")
-	return len(id) >= 4 && strings.HasPrefix(digest, "sha256:"+id)
-}
-
-// find returns an image by a name or the beginning of its id, and a name that leads to it.
-func (all imageSet) find(ref string) (im nodeImage, name string, err error) {
-	if parsed, err := model.ParseImage(ref); err == nil {
-		name := parsed.String()
-		for _, im := range all {
-			if im.GetDigest() == parsed.Digest || slices.Contains(im.tags, name) {
-				return im, name, nil
-			}
-		}
-	}
-	found := slices.DeleteFunc(slices.Clone(all), func(im nodeImage) bool { return !beginsDigest(im.GetDigest(), ref) })
-	if len(found) != 1 {
-		return im, "", fail(http.StatusNotFound, "No such image: %s", ref)
-	}
-	return found[0], found[0].digests[0], nil
-}
-
-// config returns the settings of the image, which may be the zero value.
-func (im nodeImage) config() container.Config {
+// imageConfig returns the settings of an image, which may be the zero value.
+func imageConfig(im ops.NodeImage) container.Config {
 	m := im.GetConfig()
 	c := container.Config{
 		Env: m.GetEnv(), Entrypoint: m.GetEntrypoint(), Cmd: m.GetArgs(), User: m.GetUser(), WorkingDir: m.GetDir(),
@@ -114,56 +70,33 @@ func (im nodeImage) config() container.Config {
 }
 
 func (c *call) listImages(api nodeAPI) error {
-	f, err := c.filters("before", "dangling", "label", "reference", "since", "until")
+	args, err := c.filters()
 	if err != nil {
 		return err
 	}
 	if name := c.query("filter"); name != "" { // of older clients
-		f["reference"] = append(f["reference"], name)
+		args.Add("reference", name)
 	}
-	all, err := c.images(api)
-	until, err2 := f.until(time.Now())
-	dangling, err3 := f.truth("dangling", false)
-	if err = cmp.Or(err, err2, err3); err != nil {
+	list, err := c.imageList(api, &pb.ListImagesRequest{})
+	if err != nil {
 		return err
 	}
-	created := map[string]time.Time{}
-	for _, ref := range slices.Concat(f["before"], f["since"]) {
-		im, _, err := all.find(ref)
-		if err != nil {
-			return err
-		}
-		created[ref] = im.GetCreated().AsTime()
+	all := ops.ImageSetOf(list.GetImages())
+	pass, err := ops.ImageFilters(func() (ops.ImageSet, error) { return all, nil }, time.Now).Compile(args)
+	if err != nil {
+		return err
 	}
+	names := slices.DeleteFunc(list.GetImages(), func(m *pb.Image) bool { return !pass(ops.ClusterImage{Image: m}) })
 	out := []image.Summary{}
-	for _, im := range all {
-		at, labels := im.GetCreated().AsTime(), im.GetConfig().GetLabels()
-		tags, digests := f.references(im.tags), f.references(im.digests)
-		if len(tags)+len(digests) > 0 && f.labels("label", labels) && (len(f["until"]) == 0 || at.Before(until)) &&
-			(len(f["dangling"]) == 0 || dangling == (len(im.tags) == 0)) &&
-			f.match("before", func(ref string) bool { return at.Before(created[ref]) }) &&
-			f.match("since", func(ref string) bool { return at.After(created[ref]) }) {
-			out = append(out, image.Summary{
-				ID: im.GetDigest(), RepoTags: tags, RepoDigests: digests, Created: at.Unix(), Labels: labels,
-				Size: im.GetSize(), SharedSize: -1, Containers: -1,
-			})
-		}
+	for _, im := range ops.ImageSetOf(names) {
+		out = append(out, image.Summary{
+			ID: im.GetDigest(), RepoTags: im.Tags, RepoDigests: im.Digests, Created: im.GetCreated().AsTime().Unix(),
+			Labels: im.GetConfig().GetLabels(), Size: im.GetSize(), SharedSize: -1, Containers: -1,
+		})
 	}
 	slices.SortStableFunc(out, func(a, b image.Summary) int { return cmp.Compare(b.Created, a.Created) })
 	answer := c.list()
 	return answer.end(send(answer, out...))
-}
-
-// references returns the names that match a pattern of the key reference, as a whole or with their repository.
-func (f filters) references(names []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		ref, _ := model.ParseImage(name)
-		return !f.match("reference", func(pattern string) bool {
-			whole, _ := path.Match(pattern, name)
-			repository, _ := path.Match(pattern, ref.Repository())
-			return whole || repository
-		})
-	})
 }
 
 func (c *call) inspectImage(api nodeAPI) error {
@@ -181,13 +114,13 @@ func (c *call) inspectImage(api nodeAPI) error {
 	} else if err != nil {
 		return err
 	}
-	im, _, err := imageSetOf(list).find(ref)
+	im, _, err := ops.ImageSetOf(list.GetImages()).Find(ref)
 	if err != nil {
 		return err
 	}
 	m := im.GetConfig()
 	out := image.InspectResponse{
-		ID: im.GetDigest(), RepoTags: im.tags, RepoDigests: im.digests, Size: im.GetSize(), GraphDriver: noStorage(),
+		ID: im.GetDigest(), RepoTags: im.Tags, RepoDigests: im.Digests, Size: im.GetSize(), GraphDriver: noStorage(),
 		Created: im.GetCreated().AsTime().Format(time.RFC3339Nano), Os: m.GetOs(), Architecture: m.GetArchitecture(),
 		Variant: m.GetVariant(), RootFS: image.RootFS{Type: "layers", Layers: m.GetLayers()},
 	}
@@ -196,7 +129,7 @@ func (c *call) inspectImage(api nodeAPI) error {
 		Config container.Config // up to API 1.47, it has the type of a container's
 		// Compose 1 reads the volumes from this field when it recreates a container.
 		ContainerConfig container.Config
-	}{out, im.config(), im.config()})
+	}{out, imageConfig(im), imageConfig(im)})
 }
 
 // imageHistory lists the newest step first. As for any image that Docker has pulled, only that one has an id.
@@ -205,7 +138,7 @@ func (c *call) imageHistory(api nodeAPI, ref string) error {
 	if err != nil {
 		return err
 	}
-	im, _, err := imageSetOf(list).find(ref)
+	im, _, err := ops.ImageSetOf(list.GetImages()).Find(ref)
 	if err != nil {
 		return err
 	}
@@ -217,7 +150,7 @@ func (c *call) imageHistory(api nodeAPI, ref string) error {
 		})
 	}
 	if len(out) > 0 {
-		out[0].ID, out[0].Tags = im.GetDigest(), im.tags
+		out[0].ID, out[0].Tags = im.GetDigest(), im.Tags
 	}
 	return c.reply(http.StatusOK, out)
 }

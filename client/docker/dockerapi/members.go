@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"net/http"
 	"reflect"
-	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
@@ -17,17 +17,12 @@ import (
 )
 
 func (c *call) listNodes() error {
-	f, err := c.filters("id", "label", "membership", "name", "node.label", "role")
+	args, err := c.filters()
 	if err != nil {
 		return err
 	}
-	for _, role := range f["role"] {
-		if _, err := model.ParseRole(role); err != nil {
-			return invalid("invalid role filter: %v", err)
-		}
-	}
 	out := c.list()
-	return out.end(c.eachNode(f, func(n swarm.Node) error { return send(out, n) }))
+	return out.end(c.eachNode(args, func(n swarm.Node) error { return send(out, n) }))
 }
 
 func (c *call) findNode(control pb.ControlClient, ref string) (model.Node, error) {
@@ -64,7 +59,7 @@ func (c *call) inspectNode() error {
 }
 
 func (c *call) showOneNode(id model.NodeID) (d swarm.Node, err error) {
-	err = c.eachNode(filters{"id": {string(id)}}, func(n swarm.Node) error {
+	err = c.eachNode(filter.Args{"id": {string(id)}}, func(n swarm.Node) error {
 		d = n
 		return nil
 	})
@@ -74,18 +69,22 @@ func (c *call) showOneNode(id model.NodeID) (d swarm.Node, err error) {
 	return d, err
 }
 
-func (c *call) eachNode(f filters, take func(swarm.Node) error) error {
+func (c *call) eachNode(args filter.Args, take func(swarm.Node) error) error {
+	pass, err := ops.NodeFilters().Compile(args)
+	if err != nil {
+		return err
+	}
 	control, err := c.control()
 	if err != nil {
 		return err
 	}
-	req := &pb.ListNodesRequest{IdPrefixes: f["id"], NamePrefixes: f["name"], PageSize: pageSize}
+	req := &pb.ListNodesRequest{IdPrefixes: args["id"], NamePrefixes: args["name"], PageSize: pageSize}
 	return eachPage(c.ctx, control.ListNodes, req, &req.PageToken, func(page *pb.ListNodesResponse) error {
-		return c.showNodes(f, page, take)
+		return c.showNodes(pass, page, take)
 	})
 }
 
-func (c *call) showNodes(f filters, page *pb.ListNodesResponse, take func(swarm.Node) error) error {
+func (c *call) showNodes(pass filter.Test[model.Node], page *pb.ListNodesResponse, take func(swarm.Node) error) error {
 	nodes, err := ordered.Convert(page.GetNodes(), wire.NodeFromProto)
 	if err != nil {
 		return err
@@ -104,10 +103,7 @@ func (c *call) showNodes(f filters, page *pb.ListNodesResponse, take func(swarm.
 	}
 	root := tlsInfo(cluster.CA)
 	for _, n := range nodes {
-		hasRole := f.match("role", func(v string) bool { return strings.EqualFold(v, n.Spec.Role.String()) })
-		// As in constraints, a node's labels also stand for those of its engine.
-		if !hasRole || !f.is("membership", "accepted") ||
-			!f.labels("label", n.Spec.Labels) || !f.labels("node.label", n.Spec.Labels) {
+		if !pass(n) {
 			continue
 		}
 		d := showNode(n)

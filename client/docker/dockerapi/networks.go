@@ -5,15 +5,14 @@ import (
 	"errors"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
 
 	"github.com/moby/moby/api/types/network"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
@@ -88,18 +87,10 @@ func (c *call) pathNetwork() (ops.Network, error) {
 	return findNetwork(set, c.ref())
 }
 
-func builtIn(n ops.Network) bool { return n.Predefined() || n.Spec.Ingress }
-
 func (c *call) listNetworks() error {
-	f, err := c.filters("dangling", "driver", "id", "label", "name", "scope", "type")
+	args, pass, err := compileFilters(c, ops.NetworkFilters())
 	if err != nil {
 		return err
-	}
-	if _, err := f.truth("dangling", false); err != nil {
-		return err
-	}
-	if slices.ContainsFunc(f["type"], func(v string) bool { return v != "builtin" && v != "custom" }) {
-		return invalid("invalid filter 'type': expected builtin or custom")
 	}
 	conn, err := c.conn()
 	if err != nil {
@@ -109,9 +100,9 @@ func (c *call) listNetworks() error {
 	if err != nil {
 		return err
 	}
-	out, req := c.list(), &pb.ListNetworksRequest{AnyOf: ops.Filtered(f["id"], nil, f["label"]), PageSize: pageSize}
+	out, req := c.list(), &pb.ListNetworksRequest{AnyOf: ops.FilteredBy(args, "id", "label"), PageSize: pageSize}
 	take := func(page *pb.ListNetworksResponse) error {
-		err := c.sendNetworks(out, f, own.GetNetworks(), page.GetNetworks())
+		err := c.sendNetworks(out, args, pass, own.GetNetworks(), page.GetNetworks())
 		own = nil // they belong to the first page
 		return err
 	}
@@ -126,14 +117,15 @@ func (c *call) listNetworks() error {
 	return out.end(err)
 }
 
-func (c *call) sendNetworks(out *list, f filters, ofNode, ofCluster []*pb.Network) error {
+func (c *call) sendNetworks(out *list, args filter.Args, pass filter.Test[ops.Network], ofNode, ofCluster []*pb.Network,
+) error {
 	all, err := ordered.Convert(slices.Concat(ofNode, ofCluster), wire.NetworkFromProto)
 	var set ops.NetworkSet
 	for i, n := range all {
 		set.All = append(set.All, ops.Network{Network: n, Local: i < len(ofNode)})
 	}
 	ordered.SortBy(set.All, func(n ops.Network) string { return ordered.NaturalKey(n.Spec.Name) })
-	if err == nil && len(f["dangling"]) > 0 {
+	if err == nil && args.Has("dangling") {
 		err = c.ops.MarkUsed(c.ctx, set)
 	}
 	if err != nil {
@@ -141,17 +133,8 @@ func (c *call) sendNetworks(out *list, f filters, ofNode, ofCluster []*pb.Networ
 	}
 	var shown []network.Inspect
 	for _, n := range set.All {
-		d, kind := dockerspec.NetworkToDocker(n.Network), "custom"
-		if n.Predefined() {
-			kind = "builtin"
-		}
-		dangling := func(v string) bool {
-			wanted, _ := strconv.ParseBool(v)
-			return wanted == (!n.Used && !builtIn(n))
-		}
-		if f.match("name", func(v string) bool { return matches(v, d.Name) }) && f.begins("id", d.ID) &&
-			f.is("driver", d.Driver) && f.is("scope", d.Scope) && f.is("type", kind) && f.labels("label", d.Labels) &&
-			f.match("dangling", dangling) {
+		if pass(n) {
+			d := dockerspec.NetworkToDocker(n.Network)
 			shown = append(shown, network.Inspect{Network: d, Containers: map[string]network.EndpointResource{}})
 		}
 	}
@@ -291,32 +274,17 @@ func (c *call) removeNetwork() error {
 }
 
 func (c *call) pruneNetworks() error {
-	f, err := c.filters("label", "label!", "until")
-	if err != nil {
+	var p ops.Prune
+	if err := c.readPruneFilters(&p, ops.PruneOfNetworks); err != nil {
 		return err
 	}
-	until, err := f.until(time.Now())
-	if err != nil {
-		return err
-	}
-	set, err := c.networks(ops.Filtered(nil, nil, f["label"]))
-	if err == nil {
-		err = c.ops.MarkUsed(c.ctx, set)
-	}
+	set, err := c.networks(p.Selector())
 	if err := cmp.Or(err, set.ClusterErr); err != nil {
 		return err
 	}
-	var report network.PruneReport
-	for _, n := range set.All {
-		if n.Used || builtIn(n) || !f.prunable(n.Spec.Labels) || n.Meta.CreatedAt.After(until) {
-			continue
-		}
-		switch err := c.ops.RemoveNetwork(c.ctx, n); {
-		case err == nil:
-			report.NetworksDeleted = append(report.NetworksDeleted, n.Spec.Name)
-		case !ops.IsNotFound(err) && wire.ErrorInfoOf(err).Reason != wire.ReasonInUse:
-			return err
-		}
+	pruned, err := c.ops.PruneNetworks(c.ctx, set, p)
+	if err != nil {
+		return err
 	}
-	return c.reply(http.StatusOK, report)
+	return c.reply(http.StatusOK, network.PruneReport{NetworksDeleted: pruned.Removed})
 }

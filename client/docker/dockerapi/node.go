@@ -2,7 +2,6 @@ package dockerapi
 
 import (
 	"net/http"
-	"strconv"
 
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
@@ -98,21 +97,4 @@ func conflict(err error) error {
 		return fail(http.StatusConflict, "%s", ops.Message(err))
 	}
 	return err
-}
-
-// prunable reports whether labels pass the keys label and label!.
-func (f filters) prunable(labels map[string]string) bool {
-	return f.labels("label", labels) && f.match("label!", func(v string) bool { return !ops.HasLabel(labels, v) })
-}
-
-// truth returns the value of a filter that is true or false, or else a default.
-func (f filters) truth(key string, otherwise bool) (bool, error) {
-	if len(f[key]) == 0 {
-		return otherwise, nil
-	}
-	on, err := strconv.ParseBool(f[key][0])
-	if err != nil || len(f[key]) > 1 {
-		return false, invalid("invalid filter '%s': expected true or false", key)
-	}
-	return on, nil
 }

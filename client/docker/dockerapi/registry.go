@@ -41,7 +41,7 @@ func (c *call) followTag(api nodeAPI, name string) error {
 		return nil
 	}
 	all, err := c.imagesNamed(api, name)
-	if has, _, _ := all.find(name); err != nil || has.GetDigest() == meant.GetDigest() {
+	if has, _, _ := all.Find(name); err != nil || has.GetDigest() == meant.GetDigest() {
 		return err
 	}
 	if node := c.options.RelayedTo; node != "" {

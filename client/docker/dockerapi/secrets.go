@@ -39,7 +39,7 @@ func showSecret(s model.Secret) swarm.Secret {
 }
 
 func (c *call) listSecrets(kind model.SecretKind) error {
-	f, err := c.filters("id", "label", "name", "names")
+	args, pass, err := compileFilters(c, ops.SecretFilters())
 	if err != nil {
 		return err
 	}
@@ -49,10 +49,7 @@ func (c *call) listSecrets(kind model.SecretKind) error {
 	}
 	out := c.list()
 	req := &pb.ListSecretsRequest{
-		Kind: wire.SecretKindToProto(kind), AnyOf: ops.Filtered(f["id"], f["name"], f["label"]), PageSize: pageSize,
-	}
-	if names := f["names"]; len(names) > 0 {
-		req.AnyOf = &pb.Selector{Names: names}
+		Kind: wire.SecretKindToProto(kind), AnyOf: ops.FilteredBy(args, "names", "id", "name", "label"), PageSize: pageSize,
 	}
 	return out.end(eachPage(c.ctx, control.ListSecrets, req, &req.PageToken, func(page *pb.ListSecretsResponse) error {
 		all, err := ordered.Convert(page.GetSecrets(), wire.SecretFromProto)
@@ -62,8 +59,7 @@ func (c *call) listSecrets(kind model.SecretKind) error {
 		ordered.SortBy(all, func(s model.Secret) string { return ordered.NaturalKey(s.Name) })
 		var shown []swarm.Secret
 		for _, s := range all {
-			if f.begins("id", string(s.ID)) && f.begins("name", s.Name) && f.is("names", s.Name) &&
-				f.labels("label", s.Labels) {
+			if pass(s) {
 				shown = append(shown, showSecret(s))
 			}
 		}

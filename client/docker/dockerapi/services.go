@@ -4,12 +4,12 @@ import (
 	"cmp"
 	"net/http"
 	"net/netip"
-	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -17,7 +17,7 @@ import (
 )
 
 func (c *call) listServices() error {
-	f, err := c.filters("id", "label", "mode", "name", "runtime")
+	args, pass, err := compileFilters(c, ops.ServiceFilters())
 	if err != nil {
 		return err
 	}
@@ -25,25 +25,19 @@ func (c *call) listServices() error {
 	if err != nil {
 		return err
 	}
-	out, req := c.list(), &pb.ListServicesRequest{AnyOf: ops.Filtered(f["id"], f["name"], f["label"]), PageSize: pageSize}
+	out, req := c.list(), &pb.ListServicesRequest{AnyOf: ops.FilteredBy(args, "id", "name", "label"), PageSize: pageSize}
 	if !c.flag("status") {
 		req.ReadMask = &fieldmaskpb.FieldMask{Paths: ops.WithoutStatus()}
 	}
 	return out.end(eachPage(c.ctx, control.ListServices, req, &req.PageToken, func(p *pb.ListServicesResponse) error {
-		return c.sendServices(out, control, f, p.GetServices())
+		return c.sendServices(out, control, pass, p.GetServices())
 	}))
 }
 
-func (c *call) sendServices(out *list, control pb.ControlClient, f filters, page []*pb.Service) (err error) {
+func (c *call) sendServices(out *list, control pb.ControlClient, pass filter.Test[ops.Service], page []*pb.Service,
+) (err error) {
 	var services []ops.Service
 	for _, m := range page {
-		spec := m.GetSpec()
-		named := f.match("name", func(v string) bool {
-			return strings.HasPrefix(strings.ToLower(spec.GetName()), strings.ToLower(v))
-		})
-		if !named || !f.begins("id", m.GetId()) || !f.labels("label", spec.GetLabels()) || !f.is("runtime", string(swarm.RuntimeContainer)) {
-			continue
-		}
 		var s ops.Service
 		if s.Service, err = wire.ServiceFromProto(m); err == nil && c.flag("status") {
 			s.Status, err = wire.ServiceStatusFromProto(m.GetStatus())
@@ -51,7 +45,7 @@ func (c *call) sendServices(out *list, control pb.ControlClient, f filters, page
 		if err != nil {
 			return err
 		}
-		if f.is("mode", s.Spec.Mode.String()) {
+		if pass(s) {
 			services = append(services, s)
 		}
 	}

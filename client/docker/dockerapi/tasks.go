@@ -1,14 +1,15 @@
 package dockerapi
 
 import (
+	"maps"
 	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
 
 	"github.com/swarmnet/swarmnet/client/backends"
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
@@ -20,34 +21,26 @@ import (
 type serviceMap map[model.ServiceID]model.Service
 
 func (c *call) listTasks() error {
-	f, err := c.filters("desired-state", "id", "label", "name", "node", "runtime", "service", "_up-to-date")
-	if err != nil {
-		return err
-	}
-	for _, state := range f["desired-state"] {
-		known := []string{"running", "shutdown", "accepted", "ready", "complete", "remove"}
-		if !slices.Contains(known, strings.ToLower(state)) {
-			return invalid("invalid desired-state filter '%s': there are %s", state, strings.Join(known, ", "))
-		}
-	}
 	control, err := c.control()
 	if err != nil {
 		return err
 	}
-	services, err := c.resolveTaskFilters(control, f)
+	services, named := serviceMap{}, filter.Args{}
+	args, pass, err := compileFilters(c, c.taskFilters(control, services, named))
 	if err != nil {
 		return err
 	}
-	req := &pb.ListTasksRequest{IdPrefixes: f["id"], NamePrefixes: f["name"], PageSize: pageSize}
-	req.AnyOf = ops.Filtered(nil, nil, f["label"])
-	if len(f["service"]) == 1 {
-		req.Service = f["service"][0]
+	maps.Copy(args, named)
+	req := &pb.ListTasksRequest{IdPrefixes: args["id"], NamePrefixes: args["name"], PageSize: pageSize}
+	req.AnyOf = ops.FilteredBy(args, "label")
+	if len(args["service"]) == 1 {
+		req.Service = args["service"][0]
 	}
-	if len(f["node"]) == 1 {
-		req.Node = f["node"][0]
+	if len(args["node"]) == 1 {
+		req.Node = args["node"][0]
 	}
-	if services == nil {
-		if services, err = c.servicesFor(control, f); err != nil {
+	if len(services) == 0 {
+		if services, err = c.servicesFor(control, args); err != nil {
 			return err
 		}
 	}
@@ -56,7 +49,7 @@ func (c *call) listTasks() error {
 		return err
 	}
 	out := c.list()
-	for t := range f.countedTasks(services) {
+	for t := range countedTasks(args, services) {
 		if err := send(out, showTask(t, services[t.Service])); err != nil {
 			return err
 		}
@@ -73,7 +66,9 @@ func (c *call) listTasks() error {
 		if err := c.markWithheld(control, choice, tasks); err != nil {
 			return err
 		}
-		tasks = slices.DeleteFunc(tasks, func(t model.Task) bool { return !f.matchTask(t, services[t.In()]) })
+		tasks = slices.DeleteFunc(tasks, func(t model.Task) bool {
+			return t.In() == "" || !pass(ops.ListedTask{Task: t, Of: services[t.In()]})
+		})
 		shown, err := c.showTasks(control, services, tasks, endpoints)
 		if err != nil {
 			return err
@@ -82,33 +77,38 @@ func (c *call) listTasks() error {
 	}))
 }
 
-// resolveTaskFilters replaces the names of services and nodes by their ids. It returns the services, if f names some.
-func (c *call) resolveTaskFilters(control pb.ControlClient, f filters) (services serviceMap, err error) {
-	for i, ref := range f["service"] {
-		s, err := c.service(ref)
-		if err != nil {
-			return nil, err
-		}
-		if services == nil {
-			services = serviceMap{}
-		}
-		services[s.ID], f["service"][i] = s.Service, string(s.ID)
-	}
-	for i, ref := range f["node"] {
-		n, err := c.findNode(control, ref)
-		if err != nil {
-			return nil, err
-		}
-		f["node"][i] = string(n.ID)
-	}
-	return services, nil
+// taskFilters returns the filters of tasks. Compiling them adds the services that they name to services, and the ids of
+// these and of the nodes to named.
+func (c *call) taskFilters(control pb.ControlClient, services serviceMap, named filter.Args,
+) filter.Table[ops.ListedTask] {
+	table := ops.TaskFacts{
+		AsSwarm: true,
+		Service: func(ref string) (model.ServiceID, error) {
+			s, err := c.service(ref)
+			services[s.ID] = s.Service
+			named.Add("service", string(s.ID))
+			return s.ID, err
+		},
+		Node: func(ref string) (model.NodeID, error) {
+			ref, err := c.ops.ResolveSelf(c.ctx, ref)
+			if err != nil {
+				return "", err
+			}
+			n, err := c.findNode(control, ref)
+			named.Add("node", string(n.ID))
+			return n.ID, err
+		},
+	}.Filters()
+	// Docker's client uses this key to follow a rollout.
+	table["_up-to-date"] = filter.Text(func(t ops.ListedTask, v string) bool { return v != "true" || upToDate(t.Task, t.Of) })
+	return table
 }
 
 // servicesFor returns the services that matter for a list of tasks: the jobs, and for some filters the others, too.
 // Their specs have only the parts that the filters need.
-func (c *call) servicesFor(control pb.ControlClient, f filters) (serviceMap, error) {
-	req := &pb.ListServicesRequest{AnyOf: ops.Filtered(nil, nil, f["label"]), PageSize: pageSize}
-	if len(f["label"]) == 0 && len(f["_up-to-date"]) == 0 {
+func (c *call) servicesFor(control pb.ControlClient, args filter.Args) (serviceMap, error) {
+	req := &pb.ListServicesRequest{AnyOf: ops.FilteredBy(args, "label"), PageSize: pageSize}
+	if !args.Has("label", "_up-to-date") {
 		req.Modes = []pb.ServiceMode{pb.ServiceMode_SERVICE_MODE_REPLICATED_JOB, pb.ServiceMode_SERVICE_MODE_GLOBAL_JOB}
 	}
 	out := serviceMap{}
@@ -116,10 +116,10 @@ func (c *call) servicesFor(control pb.ControlClient, f filters) (serviceMap, err
 		services, err := ordered.Convert(page.GetServices(), wire.ServiceFromProto)
 		for _, s := range services {
 			spec := model.ServiceSpec{Mode: s.Spec.Mode}
-			if len(f["label"]) > 0 && f.labels("label", s.Spec.Labels) {
+			if args.Has("label") {
 				spec.Labels = s.Spec.Labels
 			}
-			if len(f["_up-to-date"]) > 0 {
+			if args.Has("_up-to-date") {
 				spec.Task, spec.Networks = s.Spec.Task, s.Spec.Networks
 			}
 			s.Spec, s.Previous, s.Replaced = spec, nil, nil
@@ -127,19 +127,6 @@ func (c *call) servicesFor(control pb.ControlClient, f filters) (serviceMap, err
 		}
 		return err
 	})
-}
-
-// matchTask applies the filters that the managers lack. s is the task's service, or the zero value.
-func (f filters) matchTask(t model.Task, s model.Service) bool {
-	labels := s.Spec.Labels
-	if s.ID == "" { // `docker stack rm` waits for the tasks of removed services
-		labels = t.Spec.Labels
-	}
-	desired := string(desiredState(t, s))
-	return t.In() != "" && f.is("service", string(t.In())) && f.is("node", string(t.Node)) &&
-		f.labels("label", labels) && f.is("runtime", string(swarm.RuntimeContainer)) &&
-		f.match("desired-state", func(v string) bool { return strings.EqualFold(v, desired) }) &&
-		f.match("_up-to-date", func(v string) bool { return v != "true" || upToDate(t, s) })
 }
 
 // upToDate reports whether no rollout will replace a task. One that was paused before the last change replaces none.
@@ -167,20 +154,6 @@ func (c *call) markWithheld(control pb.ControlClient, choice backends.Choice, ta
 		}
 	}
 	return nil
-}
-
-// desiredState returns shutdown for a task that drains, so that proxies stop using it.
-func desiredState(t model.Task, s model.Service) swarm.TaskState {
-	job := s.Spec.Mode.IsJob()
-	switch {
-	case t.Desired == model.DesireRemove:
-		return swarm.TaskStateRemove
-	case job && (t.Wanted() || t.Status.State == model.TaskComplete):
-		return swarm.TaskStateComplete
-	case !t.Wanted():
-		return swarm.TaskStateShutdown
-	}
-	return swarm.TaskState(t.Desired.String())
 }
 
 func (c *call) task(ref string) (ops.TaskDetail, error) {

@@ -6,6 +6,7 @@ import (
 	"github.com/moby/moby/api/types/swarm"
 
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
+	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -51,7 +52,8 @@ func showTask(t model.Task, s model.Service) swarm.Task {
 	d := swarm.Task{
 		ID: string(t.ID), Meta: meta(t.Meta), Annotations: annotations("", nil),
 		Spec:      dockerspec.ToDocker(model.ServiceSpec{Task: t.Spec, Networks: t.Networks}).TaskTemplate,
-		ServiceID: string(t.In()), Slot: int(t.Slot), NodeID: string(t.Node), DesiredState: desiredState(t, s),
+		ServiceID: string(t.In()), Slot: int(t.Slot), NodeID: string(t.Node),
+		DesiredState: swarm.TaskState(ops.SwarmDesiredState(t, s)),
 		Status: swarm.TaskStatus{
 			Timestamp: t.Status.At, State: swarm.TaskState(t.Status.State.String()), Message: t.Status.Message,
 			Err: t.Status.Err,

@@ -2,12 +2,10 @@ package dockerapi
 
 import (
 	"cmp"
-	"context"
 	"maps"
 	"net/http"
 
 	"github.com/moby/moby/api/types/volume"
-	"google.golang.org/grpc"
 
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/client/ops"
@@ -25,15 +23,11 @@ func volumeTo(m *pb.Volume) volume.Volume {
 }
 
 func (c *call) listVolumes(api nodeAPI) error {
-	f, err := c.filters("dangling", "driver", "label", "name")
+	args, pass, err := compileFilters(c, ops.VolumeFilters())
 	if err != nil {
 		return err
 	}
-	dangling, err := f.truth("dangling", false)
-	if err != nil {
-		return err
-	}
-	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{WithoutUsers: len(f["dangling"]) == 0})
+	list, err := api.ListVolumes(c.ctx, &pb.ListVolumesRequest{WithoutUsers: !args.Has("dangling")})
 	if err != nil {
 		return err
 	}
@@ -41,9 +35,7 @@ func (c *call) listVolumes(api nodeAPI) error {
 	out.before, out.after = `{"Volumes":`, `,"Warnings":null}`
 	for _, m := range list.GetVolumes() {
 		v := volumeTo(m)
-		named := f.match("name", func(pattern string) bool { return matches(pattern, v.Name) })
-		if named && f.is("driver", v.Driver) && f.labels("label", v.Labels) &&
-			(len(f["dangling"]) == 0 || dangling == (len(m.GetUsers()) == 0)) {
+		if pass(ops.ListedVolume{Name: v.Name, Labels: v.Labels, Used: len(m.GetUsers()) > 0}) {
 			if err := send(out, v); err != nil {
 				return err
 			}
@@ -113,35 +105,14 @@ func (c *call) removeVolume(api nodeAPI) error {
 
 // pruneVolumes removes unused volumes. From API 1.42 on, those with a name need the filter all.
 func (c *call) pruneVolumes(api nodeAPI) error {
-	f, err := c.filters("all", "label", "label!")
+	p := ops.Prune{All: c.minor < 42, Measure: true}
+	if err := c.readPruneFilters(&p, ops.PruneOfVolumes); err != nil {
+		return err
+	}
+	pruned, err := ops.PruneVolumes(c.ctx, api, p)
 	if err != nil {
 		return err
 	}
-	all, err := f.truth("all", c.minor < 42)
-	if err != nil {
-		return err
-	}
-	remover := &measuringRemover{ImagesClient: api}
-	deleted, err := ops.PruneVolumes(c.ctx, remover, all, f.prunable)
-	if err != nil {
-		return err
-	}
-	report := volume.PruneReport{VolumesDeleted: append([]string{}, deleted...), SpaceReclaimed: remover.reclaimed}
+	report := volume.PruneReport{VolumesDeleted: append([]string{}, pruned.Removed...), SpaceReclaimed: pruned.Reclaimed}
 	return c.reply(http.StatusOK, report)
-}
-
-// measuringRemover adds up the sizes of the volumes that it removes. Measuring all volumes at once could take long.
-type measuringRemover struct {
-	pb.ImagesClient
-	reclaimed uint64
-}
-
-func (m *measuringRemover) RemoveVolume(ctx context.Context, ref *pb.ObjectRef, opts ...grpc.CallOption,
-) (*pb.RemoveVolumeResponse, error) {
-	list, _ := m.ListVolumes(ctx, &pb.ListVolumesRequest{Name: ref.GetRef(), Sizes: true, WithoutUsers: true}) // or it counts as 0
-	resp, err := m.ImagesClient.RemoveVolume(ctx, ref, opts...)
-	if err == nil && len(list.GetVolumes()) == 1 {
-		m.reclaimed += list.GetVolumes()[0].GetSize().GetBytes()
-	}
-	return resp, err
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/client/parse"
 	"github.com/swarmnet/swarmnet/cmd/internal/cli/view"
@@ -159,15 +160,16 @@ func (a *app) addressLsCmd() *cobra.Command {
 			}
 			return r
 		},
-		filters: map[string]filterFunc[address]{
-			"id":    func(f address, v string) bool { return strings.HasPrefix(string(f.ID), v) },
-			"name":  func(f address, v string) bool { return strings.HasPrefix(f.Spec.Name, v) },
-			"label": func(f address, v string) bool { return ops.HasLabel(f.Spec.Labels, v) },
-			"holder": func(f address, v string) bool {
+		filters: filter.Table[address]{
+			"id":    filter.Prefix(func(f address) string { return string(f.ID) }),
+			"name":  filter.Prefix(func(f address) string { return f.Spec.Name }),
+			"label": filter.Label(func(f address) map[string]string { return f.Spec.Labels }),
+			"holder": filter.Text(func(f address, v string) bool {
 				h, _ := f.Holder()
 				return h.NodeName == v || string(h.Node) == v
-			},
+			}),
 		},
+		nodeKey: "holder",
 	})
 }
 

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"google.golang.org/protobuf/types/known/durationpb"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -132,14 +132,13 @@ cluster's root certificate was replaced since.`,
 			{"ISSUED BY", "IssuedBy"},
 		},
 		quiet: func(r row) string { return r.ID },
-		filters: map[string]filterFunc[row]{
-			"id":        func(r row, v string) bool { return strings.HasPrefix(r.ID, v) },
-			"name":      func(r row, v string) bool { return r.Name == v },
-			"role":      func(r row, v string) bool { return r.Role == v },
-			"status":    func(r row, v string) bool { return r.Status == v },
-			"issued-by": func(r row, v string) bool { return r.IssuedBy == v },
+		filters: filter.Table[row]{
+			"id":        filter.Prefix(func(r row) string { return r.ID }),
+			"name":      filter.Equal(func(r row) string { return r.Name }),
+			"role":      filter.OneOf(adminRoles, func(r row) string { return r.Role }),
+			"status":    filter.OneOf([]string{"valid", "revoked", "expired", "old-root"}, func(r row) string { return r.Status }),
+			"issued-by": filter.Equal(func(r row) string { return r.IssuedBy }),
 		},
-		values: map[string][]string{"role": adminRoles, "status": {"valid", "revoked", "expired", "old-root"}},
 		list: func(ctx context.Context, _ listFlags) (rows []row, err error) {
 			rows, unlisted, err = a.listAdminCerts(ctx)
 			return rows, err

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/internal/util/spelling"
 )
@@ -26,7 +27,7 @@ func TestWrongUsage(t *testing.T) {
 		"node ls --zzz":                     "`swarmnet node ls --help` lists them",
 		"node ls extra":                     "takes no arguments: 1 given",
 		"node ls --filter x":                "expected KEY=VALUE",
-		"node ls --filter x=1":              "availability, id, membership",
+		"node ls --filter x=1":              "availability, id, label, membership",
 		"node ls --format {{.ID":            "unclosed action",
 		"service create --replicas -1 -- x": "expected a whole number",
 		"service create --replicas 1 --mode global -- x": "--replicas requires a replicated service",
@@ -121,7 +122,7 @@ func TestFormats(t *testing.T) {
 		cmd := lsCmd(&app{stdout: &out}, lister[row, row]{
 			columns: []column[row]{{"ID", "ID"}, {"NAME", "Name"}},
 			quiet:   func(r row) string { return r.ID }, list: list, row: func(r row, _ bool) row { return r },
-			filters: map[string]filterFunc[row]{"name": func(r row, v string) bool { return r.Name == v }, "id": func(r row, v string) bool { return r.ID == v }},
+			filters: filter.Table[row]{"name": filter.Equal(func(r row) string { return r.Name }), "id": filter.Equal(func(r row) string { return r.ID })},
 		})
 		fields := strings.Fields(args)
 		for i := range fields {

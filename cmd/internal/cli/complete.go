@@ -113,19 +113,17 @@ func completeKeys(keys ...string) cobra.CompletionFunc {
 func completeFormat(words ...string) cobra.CompletionFunc { return completeValues(words...) }
 
 // completeFilter completes the keys of --filter, and the values of keys with a fixed list of them.
-func completeFilter(keys []string, values ...map[string][]string) cobra.CompletionFunc {
+func completeFilter(values map[string][]string) cobra.CompletionFunc {
 	return func(_ *cobra.Command, _ []string, prefix string) (out []string, _ cobra.ShellCompDirective) {
 		if k, v, ok := strings.Cut(prefix, "="); ok {
-			for _, m := range values {
-				for _, known := range m[k] {
-					if strings.HasPrefix(known, v) {
-						out = append(out, k+"="+known)
-					}
+			for _, known := range values[k] {
+				if strings.HasPrefix(known, v) {
+					out = append(out, k+"="+known)
 				}
 			}
 			return out, cobra.ShellCompDirectiveNoFileComp
 		}
-		for _, k := range keys {
+		for _, k := range sortedKeys(values) {
 			if strings.HasPrefix(k, prefix) {
 				out = append(out, k+"=")
 			}

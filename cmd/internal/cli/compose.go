@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/swarmnet/swarmnet/client/docker/project"
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -166,11 +167,12 @@ CONFIG FILES are paths on the machine from which the project was started.`,
 			{"NAME", "Name"}, {"NODE", "Node"}, {"STATUS", "Status"}, {"CONFIG FILES", "ConfigFiles"},
 		},
 		quiet: func(r row) string { return r.Name }, quietText: "names only",
-		filters: map[string]filterFunc[ops.Project]{
-			"name": func(p ops.Project, part string) bool { return strings.Contains(p.Name, part) },
-			"node": func(p ops.Project, name string) bool { return p.Node == name },
+		filters: filter.Table[ops.Project]{
+			"name": filter.Pattern(func(p ops.Project) []string { return []string{p.Name} }),
+			"node": filter.Equal(func(p ops.Project) string { return p.Node }),
 		},
-		list: a.projects,
+		nodeKey: "node",
+		list:    a.projects,
 		row: func(p ops.Project, _ bool) row {
 			count := func(state string) string { return fmt.Sprintf("%s(%d)", state, p.States[state]) }
 			return row{p.Name, p.Node, strings.Join(ordered.Map(sortedKeys(p.States), count), ", "), p.ConfigFiles}

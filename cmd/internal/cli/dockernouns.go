@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/client/ops"
 )
 
 // containerCmd returns the commands of sandboxes under Docker's noun. It is hidden, because the help lists them.
@@ -86,7 +86,7 @@ Like docker system prune, but images stay unless you add --all.`,
 					return err
 				}
 			}
-			if err := a.pruneSandboxes(cmd.Context(), func(sandboxInfo) bool { return true }); err != nil {
+			if err := a.pruneSandboxes(cmd.Context(), ops.Prune{}); err != nil {
 				return err
 			}
 			set, err := a.ops().Networks(cmd.Context(), nil)
@@ -96,10 +96,10 @@ Like docker system prune, but images stay unless you add --all.`,
 			if status.Code(set.ClusterErr) == codes.FailedPrecondition { // a worker only has its own networks
 				set.ClusterErr = nil
 			}
-			if err := a.prune(cmd.Context(), set, func(network) bool { return true }); err != nil || !all {
+			if err := a.pruneNetworks(cmd.Context(), set, ops.Prune{}); err != nil || !all {
 				return err
 			}
-			return a.pruneImages(cmd.Context(), &pb.PruneImagesRequest{All: true})
+			return a.pruneImages(cmd.Context(), ops.Prune{All: true})
 		}}
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "also remove all unused images on this node")
 	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")

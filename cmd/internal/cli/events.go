@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/types/known/timestamppb"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/parse"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -89,21 +90,22 @@ var (
 	eventActions = []string{"connect", "create", "die", "disconnect", "drift", "remove", "rename", "start", "stop", "update"}
 )
 
-func eventFilters() map[string]filterFunc[event] {
-	known := map[string]filterFunc[event]{
-		"scope":    func(e event, v string) bool { return e.Scope == v },
-		"type":     func(e event, v string) bool { return e.Type == v },
-		"event":    func(e event, v string) bool { return e.Action == v },
-		"action":   func(e event, v string) bool { return e.Action == v },
-		"actor":    func(e event, v string) bool { return e.Actor == v },
-		"id":       func(e event, v string) bool { return strings.HasPrefix(e.ID, v) },
-		"name":     func(e event, v string) bool { return e.Name == v },
-		"severity": func(e event, v string) bool { return e.Severity == v },
+func eventFilters() filter.Table[event] {
+	action := filter.OneOf(eventActions, func(e event) string { return e.Action })
+	table := filter.Table[event]{
+		"scope":    filter.OneOf([]string{"node", "cluster"}, func(e event) string { return e.Scope }),
+		"type":     filter.OneOf(eventKinds, func(e event) string { return e.Type }),
+		"event":    action,
+		"action":   action,
+		"actor":    filter.Equal(func(e event) string { return e.Actor }),
+		"id":       filter.Prefix(func(e event) string { return e.ID }),
+		"name":     filter.Equal(func(e event) string { return e.Name }),
+		"severity": filter.OneOf([]string{"failure", "notice", "routine"}, func(e event) string { return e.Severity }),
 	}
 	for _, k := range eventKinds {
-		known[k] = func(e event, v string) bool { return e.Type == k && (e.Name == v || e.ID == v) }
+		table[k] = filter.Text(func(e event, v string) bool { return e.Type == k && (e.Name == v || e.ID == v) })
 	}
-	return known
+	return table
 }
 
 func (a *app) eventsCmd() *cobra.Command {
@@ -112,15 +114,14 @@ func (a *app) eventsCmd() *cobra.Command {
 		filters              []string
 	)
 	known := eventFilters()
-	values := map[string][]string{"scope": {"node", "cluster"}, "type": eventKinds, "event": eventActions, "action": eventActions}
-	values["severity"] = []string{"failure", "notice", "routine"}
 	cmd := &cobra.Command{Use: "events", Short: "Stream events from this node and its cluster", Args: exactly(), RunE: func(cmd *cobra.Command, _ []string) error {
-		pass, err := parseFilters(filters, known)
-		if err == nil {
-			err = checkFilters(filters, values)
-		}
+		args, err := filter.Parse(filters)
 		if err != nil {
-			return err
+			return filterError(err)
+		}
+		pass, err := known.Compile(args)
+		if err != nil {
+			return filterError(err)
 		}
 		req, err := eventsRequest(since, until, a.now())
 		if err != nil {
@@ -148,7 +149,7 @@ func (a *app) eventsCmd() *cobra.Command {
 	cmd.Flags().StringVar(&until, "until", "", "end at a time (2006-01-02T15:04:05Z) or a duration ago (0s: now)")
 	cmd.Flags().StringVar(&format, "format", "", "json or a Go template")
 	cmd.Flags().StringArrayVarP(&filters, "filter", "f", nil, "KEY=VALUE: scope, type, action (or event), actor, severity, id, name, or a type's name or id; repeatable")
-	a.mustCompleteFlag(cmd, "filter", completeFilter(sortedKeys(known), values))
+	a.mustCompleteFlag(cmd, "filter", completeFilterTable(known))
 	return cmd
 }
 

@@ -478,10 +478,16 @@ func someMember() *fake {
 		VIPs: []model.VIP{{Network: "oooooooooooo0000000000000", Addr: netip.MustParseAddr("10.0.1.2")}}}
 	task := model.Task{ID: "tttttttttttt0000000000000", Service: web.ID, ServiceName: "web", Slot: 1, Status: model.TaskStatus{State: model.TaskRunning}}
 	f.cluster = &fakeCluster{
-		nets:      []*pb.Network{netOf("iiiiiiiiiiii0000000000000", "ingress", "overlay", "10.0.0.0/24"), netOf("oooooooooooo0000000000000", "app", "overlay", "10.0.1.0/24"), netOf("pppppppppppp0000000000000", "idle", "overlay", "10.0.2.0/24")},
+		nets:      []*pb.Network{ingressNet(), netOf("oooooooooooo0000000000000", "app", "overlay", "10.0.1.0/24"), netOf("pppppppppppp0000000000000", "idle", "overlay", "10.0.2.0/24")},
 		services:  []*pb.Service{wire.ServiceToProto(web)},
 		tasks:     []*pb.Task{wire.TaskToProto(task)},
 		endpoints: []*pb.Endpoint{wire.EndpointToProto(endpointOf("oooooooooooo0000000000000", "tttttttttttt0000000000000", "10.0.1.3/24"))},
 	}
 	return f
+}
+
+func ingressNet() *pb.Network {
+	n := netOf("iiiiiiiiiiii0000000000000", "ingress", "overlay", "10.0.0.0/24")
+	n.Spec.Ingress = true
+	return n
 }

@@ -90,7 +90,7 @@ func (a *app) completeServiceNetwork(c *cobra.Command, _ []string, prefix string
 // lookups returns the completions that package specflags cannot make by itself.
 func (a *app) lookups() specflags.Lookups {
 	return specflags.Lookups{
-		Images: completeListed(a.listImages, imageName), Services: a.complete(0, serviceNames),
+		Images: completeListed(a.listImages, ops.ImageName), Services: a.complete(0, serviceNames),
 		ServiceNetworks: a.completeServiceNetwork, SandboxNetworks: a.completeRunNetwork,
 		Signals: completeSignals, Allowed: a.completeAllowed, Destinations: a.completeDestinations,
 		Secrets: a.completeSecrets(model.KindSecret), Configs: a.completeSecrets(model.KindConfig),

@@ -120,7 +120,7 @@ func (a *app) completeFlowFilter(cmd *cobra.Command, args []string, word string)
 	if key, prefix, ok := strings.Cut(word, "="); ok && lists[key] != nil {
 		values = map[string][]string{key: a.clusterRefs(lists[key], nil, prefix)}
 	}
-	return completeFilter(sortedKeys(flows.FilterValues), values)(cmd, args, word)
+	return completeFilter(values)(cmd, args, word)
 }
 
 // prepareFlows adds --since to a request, checks it, and connects.

@@ -41,13 +41,6 @@ func (a *app) listImages(ctx context.Context, _ listFlags) ([]*pb.Image, error) 
 	return list.GetImages(), err
 }
 
-func imageName(m *pb.Image) string {
-	if m.GetTag() == "" {
-		return m.GetRepository() + "@" + m.GetDigest()
-	}
-	return m.GetRepository() + ":" + m.GetTag()
-}
-
 // completeListed completes the names of the objects that list returns.
 func completeListed[T any](list func(context.Context, listFlags) ([]T, error), name func(T) string) cobra.CompletionFunc {
 	return func(_ *cobra.Command, given []string, prefix string) ([]string, cobra.ShellCompDirective) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -64,6 +65,6 @@ func (a *app) completeImageArg(cmd *cobra.Command, args []string, prefix string)
 	if len(args) > 0 || cmd.Flags().Changed("image") || slices.Contains(a.line, "--") {
 		return completeCommand(cmd, args, prefix)
 	}
-	images, _ := completeListed(a.listImages, imageName)(cmd, args, prefix)
+	images, _ := completeListed(a.listImages, ops.ImageName)(cmd, args, prefix)
 	return images, cobra.ShellCompDirectiveDefault
 }

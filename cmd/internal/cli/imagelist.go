@@ -3,8 +3,9 @@ package cli
 import (
 	"cmp"
 	"context"
-	"path"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -22,6 +23,17 @@ func (a *app) imageLsCmd() *cobra.Command {
 		cmd     *cobra.Command
 		cluster bool
 	)
+	images := sync.OnceValues(func() ([]ops.ClusterImage, error) {
+		if cluster {
+			return a.clusterImages(cmd.Context())
+		}
+		all, err := a.listImages(cmd.Context(), listFlags{})
+		return ordered.Map(all, func(m *pb.Image) ops.ClusterImage { return ops.ClusterImage{Image: m} }), err
+	})
+	imageSet := sync.OnceValues(func() (ops.ImageSet, error) {
+		all, err := images()
+		return ops.ImageSetOf(ordered.Map(all, func(m ops.ClusterImage) *pb.Image { return m.Image })), err
+	})
 	cmd = lsCmd(a, lister[ops.ClusterImage, row]{
 		short: "List the images on this node, or of all nodes",
 		long: `List the images on this node. The ID is a prefix of the digest, and SIZE is the download size. A tag
@@ -43,13 +55,7 @@ that do not answer.`,
 			return all
 		},
 		quiet: func(r row) string { return r.ID },
-		list: func(ctx context.Context, _ listFlags) ([]ops.ClusterImage, error) {
-			if cluster {
-				return a.clusterImages(ctx)
-			}
-			all, err := a.listImages(ctx, listFlags{})
-			return ordered.Map(all, func(m *pb.Image) ops.ClusterImage { return ops.ClusterImage{Image: m} }), err
-		},
+		list:  func(context.Context, listFlags) ([]ops.ClusterImage, error) { return images() },
 		row: func(m ops.ClusterImage, noTrunc bool) row {
 			format, _ := cmd.Flags().GetString("format")
 			r := row{
@@ -62,15 +68,11 @@ that do not answer.`,
 			}
 			return r
 		},
-		filters: map[string]filterFunc[ops.ClusterImage]{
-			"dangling":  func(m ops.ClusterImage, v string) bool { return (m.GetTag() == "") == (v == "true") },
-			"reference": func(m ops.ClusterImage, v string) bool { return imageMatches(m.Image, v) },
-		},
-		values: map[string][]string{"dangling": {"true", "false"}},
+		filters: ops.ImageFilters(imageSet, func() time.Time { return a.now() }),
 	})
 	cmd.Use = "ls [NAME]"
 	cmd.Args = atMost("NAME")
-	cmd.ValidArgsFunction = completeListed(a.reachableImages, imageName)
+	cmd.ValidArgsFunction = completeListed(a.reachableImages, ops.ImageName)
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) (err error) {
 		cluster, err = a.coversCluster(cluster)
 		if err != nil || len(args) == 0 {
@@ -98,11 +100,4 @@ func (a *app) reachableImages(ctx context.Context, _ listFlags) ([]*pb.Image, er
 	}
 	answers, err := a.ops().ImagesByNode(ctx)
 	return ordered.Map(ops.MergeImages(answers), func(m ops.ClusterImage) *pb.Image { return m.Image }), err
-}
-
-// imageMatches reports whether a shell pattern matches the repository of an image, or its whole name.
-func imageMatches(m *pb.Image, pattern string) bool {
-	repository, _ := path.Match(pattern, m.GetRepository()) // a malformed pattern matches nothing
-	name, _ := path.Match(pattern, imageName(m))
-	return repository || name || pattern == m.GetRepository() || pattern == imageName(m) // IPv6 hosts have brackets
 }

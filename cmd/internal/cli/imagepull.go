@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -18,7 +19,7 @@ func (a *app) imagePullCmd() *cobra.Command {
 		Long: `Download an image to this node, and print its name and digest. The credentials are those of
 "docker login" by the daemon's user on this node.`,
 		Example:           "  swarmnet image pull nginx:alpine",
-		ValidArgsFunction: completeListed(a.listImages, imageName),
+		ValidArgsFunction: completeListed(a.listImages, ops.ImageName),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			ref, err := model.ParseImage(args[0])
 			if err != nil {

@@ -3,6 +3,7 @@ package cli
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -11,7 +12,7 @@ func (a *app) imageRmCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "rm IMAGE…", Aliases: []string{"remove"}, Short: "Remove images from this node",
 		Long:    "Remove images from this node, by name or id. An id stands for all names of its image.",
 		Example: "  swarmnet image rm shop:1",
-		Args:    atLeast("IMAGE"), ValidArgsFunction: completeListed(a.listImages, imageName),
+		Args:    atLeast("IMAGE"), ValidArgsFunction: completeListed(a.listImages, ops.ImageName),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			images, err := a.images(cmd.Context())
 			if err != nil {

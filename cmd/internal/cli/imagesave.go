@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/rpc/chunks"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -16,7 +17,7 @@ func (a *app) imageSaveCmd() *cobra.Command {
 		Long: `Write images to a tar archive for "swarmnet load" or "docker load". It has the layers for this node's
 platform. A name without a tag stands for all its tags.`,
 		Example: "  swarmnet image save -o shop.tar shop:1",
-		Args:    atLeast("IMAGE"), ValidArgsFunction: completeListed(a.listImages, imageName),
+		Args:    atLeast("IMAGE"), ValidArgsFunction: completeListed(a.listImages, ops.ImageName),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if output == "" && isTerminal(a.stdout) {
 				return usagef("an archive is not written to a terminal: redirect it, or give -o FILE")

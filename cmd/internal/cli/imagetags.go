@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/filter"
+	"github.com/swarmnet/swarmnet/client/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -15,7 +17,7 @@ func (a *app) imageTagCmd() *cobra.Command {
 		Long: `Give an image on this node another name. On a manager, or with --node, the managers record it like a
 load: NAME then means this image on all nodes, until it moves in its registry.`,
 		Example: "  swarmnet image tag shop:1 shop:stable",
-		Args:    exactly("IMAGE", "NAME"), ValidArgsFunction: completeListed(a.listImages, imageName),
+		Args:    exactly("IMAGE", "NAME"), ValidArgsFunction: completeListed(a.listImages, ops.ImageName),
 		RunE: func(cmd *cobra.Command, args []string) error { return a.tag(cmd.Context(), args[0], args[1]) }}
 }
 
@@ -81,9 +83,7 @@ the registry has another than the one under REGISTRY.`,
 				Registry:    cmp.Or(id(l.tag.GetRegistryDigest()), absent),
 			}
 		},
-		filters: map[string]filterFunc[recordedLoad]{
-			"name": func(l recordedLoad, prefix string) bool { return strings.HasPrefix(l.name(), prefix) },
-		},
+		filters: filter.Table[recordedLoad]{"name": filter.Prefix(recordedLoad.name)},
 	})
 	cmd.Use = "tags"
 	cmd.Aliases = nil

@@ -15,8 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/swarmnet/swarmnet/client/ops"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/client/filter"
 )
 
 // column is a column of a table: its heading and the field of the row. --format json prints the same fields, and
@@ -27,9 +26,6 @@ func (c column[R]) isSet(row R) bool {
 	return c.field != "" && !reflect.ValueOf(row).FieldByName(c.field).IsZero()
 }
 
-// filterFunc reports whether an object matches one value of a --filter.
-type filterFunc[T any] func(obj T, value string) bool
-
 // lister describes an ls command for objects T that are shown as rows R, which are flat structs.
 type lister[T, R any] struct {
 	use, short, long, example string
@@ -38,10 +34,10 @@ type lister[T, R any] struct {
 	optional                  column[R]          // ends the default table if a row has a value for it
 	quiet                     func(R) string
 	quietText                 string // help of --quiet; default: ids only
-	filters                   map[string]filterFunc[T]
-	// values lists all values of filter keys that have few. hints lists some values of keys that have many.
-	values, hints map[string][]string
-	limit         *int // maximum number of rows; nil or 0: all
+	filters                   filter.Table[T]
+	// nodeKey is a filter by the name of a node, or empty. It also accepts self, and refuses a node that does not exist.
+	nodeKey string
+	limit   *int // maximum number of rows; nil or 0: all
 	// notes returns lines to print below a table. It may be nil.
 	notes func([]T) []string
 	// list returns the objects. It may leave out those that cannot pass the filters.
@@ -51,13 +47,8 @@ type lister[T, R any] struct {
 
 // listFlags are the flags that decide what an ls command has to read.
 type listFlags struct {
-	filters []string
+	filters filter.Args
 	noTrunc bool
-}
-
-// selector selects the objects that can pass the filters id, name and label, if name means a prefix.
-func (f listFlags) selector() *pb.Selector {
-	return ops.Filtered(valuesOf(f.filters, "id"), valuesOf(f.filters, "name"), valuesOf(f.filters, "label"))
 }
 
 func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
@@ -71,12 +62,16 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 		l.use = "ls"
 	}
 	cmd := &cobra.Command{Use: l.use, Aliases: []string{"list"}, Short: l.short, Long: l.long, Example: l.example, Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions, RunE: func(cmd *cobra.Command, _ []string) error {
-		pass, err := parseFilters(filters, l.filters)
-		if err == nil {
-			err = checkFilters(filters, l.values)
-		}
+		args, err := filter.Parse(filters)
 		if err != nil {
+			return filterError(err)
+		}
+		if err := a.replaceSelf(cmd.Context(), args[l.nodeKey]); err != nil {
 			return err
+		}
+		pass, err := l.filters.Compile(args)
+		if err != nil {
+			return filterError(err)
 		}
 		if l.columnsByFlags != nil {
 			l.columns = l.columnsByFlags()
@@ -85,7 +80,7 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		objs, err := l.list(cmd.Context(), listFlags{filters, noTrunc})
+		objs, err := l.list(cmd.Context(), listFlags{args, noTrunc})
 		if err != nil {
 			return err
 		}
@@ -93,6 +88,11 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 		for _, o := range objs {
 			if pass(o) && (l.limit == nil || *l.limit == 0 || len(rows) < *l.limit) {
 				rows = append(rows, l.row(o, noTrunc))
+			}
+		}
+		if len(rows) == 0 {
+			if err := a.checkNodes(cmd.Context(), args[l.nodeKey]); err != nil {
+				return err
 			}
 		}
 		if quiet {
@@ -125,7 +125,7 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 	}
 	cmd.Flags().StringVar(&format, "format", "table", "table, json, 'table TEMPLATE' or TEMPLATE (Go)")
 	if l.filters != nil {
-		cmd.Flags().StringArrayVarP(&filters, "filter", "f", nil, "show only matches of KEY=VALUE; keys: "+strings.Join(sortedKeys(l.filters), ", "))
+		addFilterFlag(a, cmd, &filters, "f", "show", l.filters)
 	}
 	if l.quietText == "" {
 		l.quietText = "print only IDs"
@@ -133,9 +133,6 @@ func lsCmd[T, R any](a *app, l lister[T, R]) *cobra.Command {
 	cmd.Flags().BoolVarP(&quiet, "quiet", "q", false, l.quietText)
 	cmd.Flags().BoolVar(&noTrunc, "no-trunc", false, "do not truncate output")
 	a.mustCompleteFlag(cmd, "format", completeFormat("table", "json"))
-	if l.filters != nil {
-		a.mustCompleteFlag(cmd, "filter", completeFilter(sortedKeys(l.filters), l.values, l.hints))
-	}
 	return cmd
 }
 
@@ -153,17 +150,6 @@ func printOld[R any](w io.Writer, rows []R, t time.Time) error {
 	return nil
 }
 
-// checkFilters returns an error for values that are impossible for their key.
-func checkFilters(filters []string, values map[string][]string) error {
-	for _, f := range filters {
-		k, v, _ := strings.Cut(f, "=")
-		if known, ok := values[k]; ok && !slices.Contains(known, v) {
-			return usagef("--filter %q: expected one of %s", f, strings.Join(known, ", "))
-		}
-	}
-	return nil
-}
-
 func sortedKeys[V any](m map[string]V) []string {
 	keys := make([]string, 0, len(m))
 	for k := range m {
@@ -171,29 +157,6 @@ func sortedKeys[V any](m map[string]V) []string {
 	}
 	slices.Sort(keys)
 	return keys
-}
-
-// parseFilters parses KEY=VALUE filters. An object must match every key, and at least one value of each key.
-func parseFilters[T any](args []string, known map[string]filterFunc[T]) (func(T) bool, error) {
-	values := map[string][]string{}
-	for _, arg := range args {
-		k, v, ok := strings.Cut(arg, "=")
-		if !ok {
-			return nil, usagef("--filter %q: expected KEY=VALUE", arg)
-		}
-		if _, ok := known[k]; !ok {
-			return nil, usagef("--filter %q: there is no key %q; expected one of %s", arg, k, strings.Join(sortedKeys(known), ", "))
-		}
-		values[k] = append(values[k], v)
-	}
-	return func(obj T) bool {
-		for k, vs := range values {
-			if !ops.MatchFilter(k, vs, func(v string) bool { return known[k](obj, v) }) {
-				return false
-			}
-		}
-		return true
-	}, nil
 }
 
 var fieldInTemplate = regexp.MustCompile(`\.[A-Z][A-Za-z]*`)
@@ -278,14 +241,4 @@ func eachRow[R any](w io.Writer, t *template.Template, rows []R) error {
 		fmt.Fprintln(w)
 	}
 	return nil
-}
-
-// valuesOf returns the different values that filters have for a key.
-func valuesOf(filters []string, key string) (values []string) {
-	for _, f := range filters {
-		if v, ok := cutKey(f, key); ok && !slices.Contains(values, v) {
-			values = append(values, v)
-		}
-	}
-	return values
 }

@@ -6,9 +6,7 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -137,11 +135,7 @@ func (a *app) networkLsCmd() *cobra.Command {
 		ID, Name, Driver, Scope, VNI, Subnets, IPv6, Internal, Labels, CreatedAt string
 		rowLabels
 	}
-	var (
-		note  error
-		names namePatterns
-		users bool // whether the used field is needed
-	)
+	var note error
 	cmd := lsCmd(a, lister[network, row]{
 		short: "List the networks of this node and of its cluster",
 		long: `List the networks of this node and of its cluster.
@@ -153,9 +147,9 @@ would remove.`,
 		columns: []column[row]{{"NETWORK ID", "ID"}, {"NAME", "Name"}, {"DRIVER", "Driver"}, {"SCOPE", "Scope"}},
 		quiet:   func(r row) string { return r.ID },
 		list: func(ctx context.Context, given listFlags) ([]network, error) {
-			set, err := a.ops().Networks(ctx, ops.Filtered(valuesOf(given.filters, "id"), nil, valuesOf(given.filters, "label")))
+			set, err := a.ops().Networks(ctx, ops.FilteredBy(given.filters, "id", "label"))
 			note = set.ClusterErr
-			if err == nil && users {
+			if err == nil && given.filters.Has("dangling") {
 				err = a.ops().MarkUsed(ctx, set)
 			}
 			return set.All, err
@@ -173,33 +167,11 @@ would remove.`,
 			}
 			return r
 		},
-		filters: map[string]filterFunc[network]{
-			"id":     func(n network, v string) bool { return strings.HasPrefix(string(n.ID), v) },
-			"name":   func(n network, v string) bool { return names[v].MatchString(n.Spec.Name) },
-			"driver": func(n network, v string) bool { return n.Spec.Driver == v },
-			"label":  func(n network, v string) bool { return ops.HasLabel(n.Spec.Labels, v) },
-			"scope": func(n network, v string) bool {
-				return n.Scope() == v || v == map[string]string{"node": "local", "cluster": "swarm"}[n.Scope()]
-			},
-			"type":     func(n network, v string) bool { return (v == "builtin") == builtin(n) },
-			"dangling": func(n network, v string) bool { return (v == "true") == (!builtin(n) && !n.Spec.Ingress && !n.Used) },
-		},
-		values: map[string][]string{
-			"type": {"builtin", "custom"}, "scope": {"node", "cluster", "local", "swarm"}, "dangling": {"true", "false"},
-		},
-		hints: map[string][]string{"driver": {model.DriverBridge, model.DriverHost, model.DriverMacvlan, model.DriverNone, model.DriverOverlay}},
+		filters: ops.NetworkFilters(),
 	})
 	inner := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		filters, err := cmd.Flags().GetStringArray("filter")
-		if err != nil {
-			return err
-		}
-		if names, err = parseNamePatterns(filters); err != nil {
-			return err
-		}
-		users = slices.ContainsFunc(filters, func(f string) bool { return strings.HasPrefix(f, "dangling=") })
-		err = inner(cmd, args)
+		err := inner(cmd, args)
 		switch {
 		case err != nil || note == nil:
 			return err
@@ -210,11 +182,6 @@ would remove.`,
 		return fmt.Errorf("the cluster's networks are not listed: %s", explain(note))
 	}
 	return cmd
-}
-
-// builtin reports whether a network was created by swarmnet itself.
-func builtin(n network) bool {
-	return n.Predefined() || !n.Local && n.Spec.Name == model.IngressNetworkName
 }
 
 func labelText(m map[string]string) string {
@@ -243,34 +210,24 @@ Like docker network rm. A network that is in use or predefined is refused, and t
 }
 
 func (a *app) networkPruneCmd() *cobra.Command {
-	var (
-		force   bool
-		filters []string
-	)
+	flags := pruneFlags{kind: ops.PruneOfNetworks}
 	cmd := &cobra.Command{Use: "prune", Short: "Remove all networks that are not in use", Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 		Long: `Remove all networks of this node and of its cluster that are not in use, and list them. Predefined
 networks stay. A stopped container still uses its networks.
 
 Like docker network prune. If there is no terminal for the confirmation, --force is needed.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			pass, err := pruneFilters(filters, a.now(), func(n network) map[string]string { return n.Spec.Labels },
-				func(n network) time.Time { return n.Meta.CreatedAt })
+			p, err := flags.confirm(a, func(ops.Prune) string { return "this removes all networks that are not in use" })
 			if err != nil {
 				return err
 			}
-			if !force {
-				if err := a.confirm("this removes all networks that are not in use"); err != nil {
-					return err
-				}
-			}
-			set, err := a.ops().Networks(cmd.Context(), nil)
+			set, err := a.ops().Networks(cmd.Context(), p.Selector())
 			if err != nil {
 				return err
 			}
-			return a.prune(cmd.Context(), set, pass)
+			return a.pruneNetworks(cmd.Context(), set, p)
 		}}
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
-	a.addPruneFilters(cmd, &filters)
+	flags.add(a, cmd)
 	return cmd
 }
 
@@ -289,30 +246,4 @@ func (a *app) confirm(what string) error {
 		return errors.New("nothing was removed")
 	}
 	return nil
-}
-
-func (a *app) prune(ctx context.Context, set ops.NetworkSet, pass func(network) bool) error {
-	if err := a.ops().MarkUsed(ctx, set); err != nil {
-		return err
-	}
-	var errs []error
-	if set.ClusterErr != nil {
-		errs = append(errs, fmt.Errorf("the cluster's networks are left alone: %s", explain(set.ClusterErr)))
-	}
-	first := true
-	for _, n := range set.All {
-		if n.Used || builtin(n) || n.Spec.Ingress || !pass(n) {
-			continue
-		}
-		if err := a.ops().RemoveNetwork(ctx, n); err != nil {
-			errs = append(errs, errors.New(explain(err)))
-			continue
-		}
-		if first {
-			fmt.Fprintln(a.stdout, "Deleted Networks:")
-		}
-		first = false
-		fmt.Fprintln(a.stdout, n.Spec.Name)
-	}
-	return errors.Join(errs...)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/doctor/endpointlist"
 	"github.com/swarmnet/swarmnet/internal/spec/portranges"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
@@ -68,14 +69,13 @@ the tunnel. A line on stderr has the revisions of the node's assignments and of 
 		},
 		row:   endpointRowOf,
 		notes: func([]endpoint) []string { return []string{revisionsLine(known)} },
-		filters: map[string]filterFunc[endpoint]{
-			"name":    func(e endpoint, v string) bool { return strings.HasPrefix(e.GetName(), v) },
-			"service": func(e endpoint, v string) bool { return e.GetService() == v },
-			"node":    func(e endpoint, v string) bool { return e.GetNode() == v },
-			"state":   func(e endpoint, v string) bool { return e.GetState() == v },
-			"source":  func(e endpoint, v string) bool { return e.GetSource() == v },
+		filters: filter.Table[endpoint]{
+			"name":    filter.Prefix(endpoint.GetName),
+			"service": filter.Equal(endpoint.GetService),
+			"node":    filter.Equal(endpoint.GetNode),
+			"state":   filter.OneOf(asStrings(endpointlist.States), endpoint.GetState),
+			"source":  filter.OneOf(asStrings(endpointlist.Sources), endpoint.GetSource),
 		},
-		values: map[string][]string{"state": asStrings(endpointlist.States), "source": asStrings(endpointlist.Sources)},
 	})
 	cmd.Args, cmd.ValidArgsFunction = atMost("NETWORK"), a.completeKnownNetworks
 	list := cmd.RunE

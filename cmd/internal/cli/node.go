@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/client/parse"
 	"github.com/swarmnet/swarmnet/model"
@@ -40,14 +41,7 @@ func (a *app) nodeLsCmd() *cobra.Command {
 				ManagerStatus: n.ManagerStatus.String(), Version: n.Description.Version, Self: n.Self(),
 				EngineVersion: n.Description.Version, Conditions: conditionNames(n.Node)}
 		},
-		filters: map[string]filterFunc[nodeInfo]{
-			"id":           func(n nodeInfo, v string) bool { return strings.HasPrefix(string(n.ID), v) },
-			"name":         func(n nodeInfo, v string) bool { return strings.HasPrefix(n.Name(), v) },
-			"role":         func(n nodeInfo, v string) bool { return n.Spec.Role.String() == v },
-			"membership":   func(_ nodeInfo, v string) bool { return v == "accepted" },
-			"node.label":   func(n nodeInfo, v string) bool { return ops.HasLabel(n.Spec.Labels, v) },
-			"availability": func(n nodeInfo, v string) bool { return n.Spec.Availability.String() == v },
-		},
+		filters: filter.Via(ops.NodeFilters(), func(n nodeInfo) model.Node { return n.Node }),
 	})
 }
 

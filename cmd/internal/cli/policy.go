@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -28,7 +29,6 @@ Docker has no such command.`,
 		columns:  []column[policyRow]{{"SERVICE", "Service"}, {"SOURCE", "Source"}, {"KIND", "Kind"}, {"NOTE", "Note"}},
 		optional: column[policyRow]{"DESTINATION", "Destination"},
 		quiet:    func(r policyRow) string { return r.Source + r.Destination }, quietText: "sources and destinations only",
-		values: map[string][]string{"kind": {"service", "range", "egress"}},
 		list: func(ctx context.Context, _ listFlags) ([]policyRow, error) {
 			all, err := a.ops().Services(ctx, nil)
 			rows := append(policyRows(all), egressRows(all)...)
@@ -36,13 +36,16 @@ Docker has no such command.`,
 			return rows, err
 		},
 		row: func(r policyRow, _ bool) policyRow { return r },
-		filters: map[string]filterFunc[policyRow]{
-			"service": func(r policyRow, v string) bool { return strings.EqualFold(r.Service, v) },
-			"kind":    func(r policyRow, v string) bool { return r.Kind == v },
-			"source": func(r policyRow, v string) bool {
+		filters: filter.Table[policyRow]{
+			"service": filter.Text(func(r policyRow, v string) bool { return strings.EqualFold(r.Service, v) }),
+			"kind":    filter.OneOf([]string{"service", "range", "egress"}, func(r policyRow) string { return r.Kind }),
+			"source": filter.Parsed(func(v string) (string, error) {
 				s, err := model.ParseSource(v)
-				return err == nil && s.String() == r.Source
-			},
+				if err != nil {
+					return "", filter.Invalid("%v", err)
+				}
+				return s.String(), nil
+			}, func(r policyRow, source string) bool { return r.Source == source }),
 		},
 	})
 }

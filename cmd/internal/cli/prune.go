@@ -1,22 +1,21 @@
 package cli
 
 import (
-	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
-	"github.com/swarmnet/swarmnet/client/parse"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 )
 
 func (a *app) pruneCmd() *cobra.Command {
-	var (
-		force   bool
-		filters []string
-	)
+	flags := pruneFlags{kind: ops.PruneOfSandboxes}
 	cmd := &cobra.Command{Use: "prune", Short: "Remove all stopped containers on this node", Args: exactly(), ValidArgsFunction: cobra.NoFileCompletions,
 		Long: `Remove all stopped containers on this node, with their addresses, names and output, and list them.
 Services' tasks stay, and so do containers that the restart policy is about to start. With several
@@ -26,97 +25,64 @@ Like docker container prune. If there is no terminal for the confirmation, --for
 "swarmnet network prune" removes networks.`,
 		Example: "  swarmnet prune --force\n  swarmnet prune --filter until=24h --filter label!=keep",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			labels := a.labelReader(cmd.Context())
-			pass, err := pruneFilters(filters, a.now(), labels.of,
-				func(s sandboxInfo) time.Time { return s.Meta.CreatedAt })
+			p, err := flags.confirm(a, func(ops.Prune) string { return "this removes all stopped containers on this node" })
 			if err != nil {
 				return err
 			}
-			if !force {
-				if err := a.confirm("this removes all stopped containers on this node"); err != nil {
-					return err
-				}
-			}
-			if valuesOf(filters, "label!") == nil {
-				return a.pruneSandboxes(cmd.Context(), pass)
-			}
-			// The label of an image may protect a container, so nothing goes once the images cannot be read.
-			err = a.pruneSandboxes(cmd.Context(), func(s sandboxInfo) bool { return pass(s) && labels.err == nil })
-			return cmp.Or(err, labels.err)
+			return a.pruneSandboxes(cmd.Context(), p)
 		}}
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
-	a.addPruneFilters(cmd, &filters)
+	flags.add(a, cmd)
 	return cmd
 }
 
-func (a *app) addPruneFilters(cmd *cobra.Command, filters *[]string) {
-	cmd.Flags().StringArrayVar(filters, "filter", nil,
-		"remove only matches of label=KEY[=VALUE], label!=KEY[=VALUE] or until=TIME (created before it)")
-	a.mustCompleteFlag(cmd, "filter", completeKeys("label=", "label!=", "until="))
+// pruneFlags are the flags of the commands that prune one kind of object.
+type pruneFlags struct {
+	kind       ops.PruneKind
+	force, all bool
+	filters    []string
 }
 
-// pruneFilters parses the filters of addPruneFilters.
-func pruneFilters[T any](filters []string, now time.Time, labels func(T) map[string]string, created func(T) time.Time,
-) (func(T) bool, error) {
-	if times := valuesOf(filters, "until"); len(times) > 1 {
-		return nil, usagef("--filter %q: until takes only one value", "until="+times[1])
-	}
-	var limit time.Time
-	for _, f := range filters {
-		t, err := until(f, now)
-		if err != nil {
-			return nil, err
-		}
-		limit = cmp.Or(t, limit)
-	}
-	return parseFilters(filters, map[string]filterFunc[T]{
-		"label":  func(obj T, v string) bool { return ops.HasLabel(labels(obj), v) },
-		"label!": func(obj T, v string) bool { return !ops.HasLabel(labels(obj), v) },
-		"until":  func(obj T, _ string) bool { return created(obj).Before(limit) },
-	})
+func (f *pruneFlags) add(a *app, cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&f.force, "force", "f", false, "do not ask for confirmation")
+	addFilterFlag(a, cmd, &f.filters, "", "remove", new(ops.Prune).Filters(f.kind, time.Time{}))
 }
 
-// until parses the value of an until filter. For other filters it returns the zero time.
-func until(filter string, now time.Time) (time.Time, error) {
-	v, ok := cutKey(filter, "until")
+// confirm returns the prune that the flags describe, once the user has agreed to its warning.
+func (f *pruneFlags) confirm(a *app, warning func(ops.Prune) string) (ops.Prune, error) {
+	p := ops.Prune{All: f.all}
+	args, err := filter.Parse(f.filters)
+	if err == nil {
+		err = p.SetFilters(f.kind, args, a.now())
+	}
+	if err != nil || f.force {
+		return p, filterError(err)
+	}
+	return p, a.confirm(warning(p))
+}
+
+func (a *app) pruneSandboxes(ctx context.Context, p ops.Prune) error {
+	p.AtOnce = a.atOnce
+	pruned, err := a.ops().PruneSandboxes(ctx, p)
+	return a.showPruned("Containers", pruned, err)
+}
+
+func (a *app) pruneNetworks(ctx context.Context, set ops.NetworkSet, p ops.Prune) error {
+	pruned, err := a.ops().PruneNetworks(ctx, set, p)
+	err = a.showPruned("Networks", pruned, err)
+	if set.ClusterErr != nil {
+		return errors.Join(fmt.Errorf("the cluster's networks are left alone: %s", explain(set.ClusterErr)), err)
+	}
+	return err
+}
+
+// showPruned lists the removed objects, and returns an error that explains each failure of the prune.
+func (a *app) showPruned(kind string, pruned ops.Pruned, err error) error {
+	if len(pruned.Removed) > 0 {
+		fmt.Fprintf(a.stdout, "Deleted %s:\n%s\n", kind, strings.Join(pruned.Removed, "\n"))
+	}
+	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok {
-		return time.Time{}, nil
-	}
-	t, err := parse.Moment("filter until", v, now)
-	if err == nil && v == "" {
-		err = usagef("--filter %q: expected a time", filter)
-	}
-	if err != nil {
-		return t, usageError{err}
-	}
-	return t, nil
-}
-
-func (a *app) pruneSandboxes(ctx context.Context, pass func(sandboxInfo) bool) error {
-	all, err := a.ops().Sandboxes(ctx)
-	if err != nil {
 		return err
 	}
-	local, err := a.ops().Local(ctx)
-	if err != nil {
-		return err
-	}
-	var refs []string
-	for _, s := range all {
-		if s.Service == "" && notRunning(s) && pass(s) {
-			refs = append(refs, string(s.ID))
-		}
-	}
-	if len(refs) > 0 {
-		if _, err := a.stdout.Write([]byte("Deleted Containers:\n")); err != nil {
-			return err
-		}
-	}
-	return a.eachAtOnce(refs, func(ref string) error {
-		_, err := local.RemoveSandbox(ctx, &pb.RemoveSandboxRequest{Ref: ref})
-		if ops.IsNotFound(err) { // another client has removed it
-			return nil
-		}
-		return err
-	})
+	return errors.New(strings.Join(ordered.Map(joined.Unwrap(), explain), "\n"))
 }

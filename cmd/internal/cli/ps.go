@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -35,7 +36,7 @@ type psRow struct {
 func (a *app) psCmd() *cobra.Command {
 	var all, latest, showsArgs bool
 	var last int
-	var f psFilters
+	var facts ops.SandboxFacts
 	cmd := lsCmd(a, lister[listed, psRow]{
 		use: "ps", short: "List the containers on this node, including services' tasks",
 		long: `List the containers on this node.
@@ -51,12 +52,12 @@ Like docker ps, with these differences:
 			{"STATUS", "Status"}, {"PORTS", "Ports"}, {"NETWORKS", "Networks"}, {"NAMES", "Names"},
 			{"IMAGE", "ShortImage"}},
 		quiet: func(r psRow) string { return r.ID },
-		list: func(ctx context.Context, _ listFlags) ([]listed, error) {
+		list: func(ctx context.Context, given listFlags) ([]listed, error) {
 			out, err := a.listed(ctx)
 			switch {
 			case err != nil:
 				return nil, err
-			case !all && last == 0:
+			case !all && last == 0 && !ops.SelectsStopped(given.filters):
 				out = slices.DeleteFunc(out, func(l listed) bool { return notRunning(l.sandboxInfo) })
 			}
 			if showsArgs {
@@ -64,11 +65,11 @@ Like docker ps, with these differences:
 			}
 			return out, nil
 		},
-		row:     func(l listed, noTrunc bool) psRow { return l.row(a.now(), noTrunc) },
-		filters: f.funcs(), limit: &last,
-		values: map[string][]string{
-			"status": states(), "health": {"none", "starting", "healthy", "unhealthy"}, "is-task": {"true", "false"},
-		},
+		row: func(l listed, noTrunc bool) psRow { return l.row(a.now(), noTrunc) },
+		filters: filter.Via(facts.Filters(), func(l listed) ops.ListedSandbox {
+			return ops.ListedSandbox{Sandbox: l.sandboxInfo, Networks: l.networks}
+		}),
+		limit: &last,
 	})
 	cmd.Flags().BoolVarP(&all, "all", "a", false, "also show stopped containers")
 	cmd.Flags().BoolVarP(&latest, "latest", "l", false, "show only the newest container, running or stopped")
@@ -76,34 +77,20 @@ Like docker ps, with these differences:
 	a.noCompletion(cmd, "last")
 	inner := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		filters, err := cmd.Flags().GetStringArray("filter")
-		if err != nil {
-			return err
-		}
 		if last < 0 {
 			return usagef("--last %d: expected a positive number", last)
 		}
 		if latest {
 			last = 1
 		}
-		if err := f.parse(cmd.Context(), a, filters); err != nil {
-			return err
-		}
-		all = all || f.stopped
+		facts = a.ops().SandboxFacts(cmd.Context())
+		facts.AnyTag = true
 		format, _ := cmd.Flags().GetString("format") // lsCmd defines both
 		quiet, _ := cmd.Flags().GetBool("quiet")
 		showsArgs = !quiet && (format == "table" || strings.Contains(format, ".Args"))
 		return inner(cmd, args)
 	}
 	return cmd
-}
-
-// states returns the names of all sandbox states.
-func states() (names []string) {
-	for st := model.SandboxCreated; st <= model.SandboxExited; st++ {
-		names = append(names, st.String())
-	}
-	return append(names, "paused")
 }
 
 // listed reads the sandboxes, the names of their networks, and the owners of shared network stacks.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -33,7 +34,7 @@ func (a *app) addImageCommands(ctx context.Context, all []listed) {
 	configs := map[string]*pb.ImageConfig{} // by digest and by name
 	for _, m := range list.GetImages() {
 		configs[m.GetDigest()] = m.GetConfig()
-		configs[imageName(m)] = m.GetConfig()
+		configs[ops.ImageName(m)] = m.GetConfig()
 	}
 	for i, l := range all {
 		ref, err := model.ParseImage(l.Spec.Task.Image())

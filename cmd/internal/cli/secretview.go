@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/cmd/internal/cli/view"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
@@ -72,11 +73,7 @@ Like docker KIND ls.`),
 			{"USED BY", "UsedBy"}},
 		quiet: func(r row) string { return r.ID },
 		list: func(ctx context.Context, given listFlags) ([]usedSecret, error) {
-			anyOf := given.selector()
-			if names := valuesOf(given.filters, "names"); len(names) > 0 {
-				anyOf = &pb.Selector{Names: names}
-			}
-			all, err := n.ops().Secrets(ctx, n.kind, anyOf)
+			all, err := n.ops().Secrets(ctx, n.kind, ops.FilteredBy(given.filters, "names", "id", "name", "label"))
 			if err != nil {
 				return nil, err
 			}
@@ -87,12 +84,7 @@ Like docker KIND ls.`),
 				CreatedAt: ago(s.CreatedAt, n.now()), UpdatedAt: ago(s.UpdatedAt, n.now()),
 				UsedBy: truncate(s.usersText(), 50, noTrunc), rowLabels: rowLabels{s.Labels}}
 		},
-		filters: map[string]filterFunc[usedSecret]{
-			"id":    func(s usedSecret, v string) bool { return strings.HasPrefix(string(s.ID), v) },
-			"name":  func(s usedSecret, v string) bool { return strings.HasPrefix(s.Name, v) },
-			"names": func(s usedSecret, v string) bool { return s.Name == v },
-			"label": func(s usedSecret, v string) bool { return ops.HasLabel(s.Labels, v) },
-		},
+		filters: filter.Via(ops.SecretFilters(), func(s usedSecret) model.Secret { return s.Secret }),
 	})
 }
 

@@ -95,7 +95,7 @@ func (a *app) noteDockerSocket(m *pb.ServiceSpec, before string) {
 
 func (a *app) serviceLsCmd() *cobra.Command {
 	return a.servicesCmd(func(ctx context.Context, given listFlags) ([]serviceInfo, error) {
-		return a.ops().Services(ctx, given.selector())
+		return a.ops().Services(ctx, ops.FilteredBy(given.filters, "id", "name", "label"))
 	})
 }
 
@@ -134,12 +134,7 @@ func (a *app) servicesCmd(list func(context.Context, listFlags) ([]serviceInfo, 
 			}
 			return r
 		},
-		filters: map[string]filterFunc[serviceInfo]{
-			"id":    func(s serviceInfo, v string) bool { return strings.HasPrefix(string(s.ID), v) },
-			"name":  func(s serviceInfo, v string) bool { return strings.HasPrefix(s.Spec.Name, v) },
-			"mode":  func(s serviceInfo, v string) bool { return s.Spec.Mode.String() == v },
-			"label": func(s serviceInfo, v string) bool { return ops.HasLabel(s.Spec.Labels, v) },
-		},
+		filters: ops.ServiceFilters(),
 	})
 }
 

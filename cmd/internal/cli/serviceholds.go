@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -43,11 +44,11 @@ swarmnet service release.`,
 				Node: h.GetNodeName(), Path: h.GetTarget(), Kind: h.GetKind(), Source: h.GetSource(),
 			}
 		},
-		filters: map[string]filterFunc[*pb.Hold]{
-			"node": func(h *pb.Hold, v string) bool { return v == h.GetNodeName() || v == h.GetNode() },
-			"kind": func(h *pb.Hold, v string) bool { return v == h.GetKind() },
+		filters: filter.Table[*pb.Hold]{
+			"node": filter.Text(func(h *pb.Hold, v string) bool { return v == h.GetNodeName() || v == h.GetNode() }),
+			"kind": filter.OneOf([]string{"anonymous", "bind", "volume"}, (*pb.Hold).GetKind),
 		},
-		values: map[string][]string{"kind": {"anonymous", "bind", "volume"}},
+		nodeKey: "node",
 	})
 	list := cmd.RunE
 	cmd.Args = cobra.ArbitraryArgs

@@ -4,13 +4,16 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/swarmnet/swarmnet/client/backends"
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/portranges"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
@@ -41,6 +44,7 @@ type taskQuery struct {
 // taskInfo is a task with the name of its node. old is set if its slot has a newer task.
 type taskInfo struct {
 	model.Task
+	service  model.Service // set only if a filter needs it
 	nodeName string
 	old      bool
 	lost     bool       // it may still run, but its node is down
@@ -122,17 +126,29 @@ func (a *app) tasksCmd(use, short string, query func(ctx context.Context, args [
 	var noResolve bool
 	var listed taskQuery
 	var cmd *cobra.Command
+	nodes := sync.OnceValues(func() ([]nodeInfo, error) { return a.ops().Nodes(cmd.Context()) })
+	facts := ops.TaskFacts{
+		Node: func(ref string) (model.NodeID, error) { return a.nodeID(cmd.Context(), nodes, ref) },
+		Service: func(ref string) (model.ServiceID, error) {
+			s, err := a.ops().Service(cmd.Context(), ref)
+			return s.ID, err
+		},
+	}
 	cmd = lsCmd(a, lister[taskInfo, taskRow]{
 		use: use, short: short,
 		columns: []column[taskRow]{{"ID", "ID"}, {"NAME", "Name"}, {"NODE", "Node"}, {"DESIRED STATE", "DesiredState"},
 			{"CURRENT STATE", "CurrentState"}, {"ERROR", "Error"}, {"PORTS", "Ports"}, {"IMAGE", "ShortImage"}},
 		optional: column[taskRow]{"STOP REASON", "StopReason"},
 		quiet:    func(r taskRow) string { return r.ID },
-		list: func(ctx context.Context, _ listFlags) (_ []taskInfo, err error) {
+		list: func(ctx context.Context, given listFlags) (_ []taskInfo, err error) {
 			if listed, err = query(ctx, args); err != nil {
 				return nil, err
 			}
-			return a.taskInfos(ctx, listed)
+			tasks, err := a.taskInfos(ctx, listed, nodes)
+			if err == nil && ops.NeedsServices(given.filters) {
+				err = a.addServices(ctx, tasks)
+			}
+			return tasks, err
 		},
 		row: func(t taskInfo, noTrunc bool) taskRow {
 			if noResolve {
@@ -140,13 +156,8 @@ func (a *app) tasksCmd(use, short string, query func(ctx context.Context, args [
 			}
 			return t.row(noTrunc)
 		},
-		notes: func(tasks []taskInfo) []string { return a.addFaults(cmd.Context(), taskNotes(tasks), listed.services) },
-		filters: map[string]filterFunc[taskInfo]{
-			"id":            func(t taskInfo, v string) bool { return strings.HasPrefix(string(t.ID), v) },
-			"name":          func(t taskInfo, v string) bool { return strings.HasPrefix(t.Name(), v) },
-			"node":          func(t taskInfo, v string) bool { return t.nodeName == v || string(t.Node) == v },
-			"desired-state": func(t taskInfo, v string) bool { return t.Desired.String() == v },
-		},
+		notes:   func(tasks []taskInfo) []string { return a.addFaults(cmd.Context(), taskNotes(tasks), listed.services) },
+		filters: filter.Via(facts.Filters(), func(t taskInfo) ops.ListedTask { return ops.ListedTask{Task: t.Task, Of: t.service} }),
 	})
 	cmd.Flags().BoolVar(&noResolve, "no-resolve", false, "show the ids of services and nodes, not their names")
 	inner := cmd.RunE
@@ -156,6 +167,40 @@ func (a *app) tasksCmd(use, short string, query func(ctx context.Context, args [
 		return inner(cmd, nil)
 	}
 	return cmd
+}
+
+// nodeID resolves a reference. The list, which the command reads anyway, answers for self and for a unique name. For
+// other references, the managers decide.
+func (a *app) nodeID(ctx context.Context, list func() ([]nodeInfo, error), ref string) (model.NodeID, error) {
+	all, err := list()
+	if err != nil {
+		return "", err
+	}
+	meant := slices.DeleteFunc(slices.Clone(all), func(n nodeInfo) bool {
+		return ref != n.Name() && ref != string(n.ID) && !(ref == "self" && n.Self())
+	})
+	if len(meant) == 1 {
+		return meant[0].ID, nil
+	}
+	n, err := a.ops().GetNode(ctx, ref)
+	return model.NodeID(n.GetId()), err
+}
+
+// addServices gives each task its service.
+func (a *app) addServices(ctx context.Context, tasks []taskInfo) error {
+	byID := map[model.ServiceID]model.Service{}
+	for _, t := range tasks {
+		byID[t.In()] = model.Service{}
+	}
+	delete(byID, "")
+	services, err := a.ops().Services(ctx, ops.Meaning(slices.Collect(maps.Keys(byID))...))
+	for _, s := range services {
+		byID[s.ID] = s.Service
+	}
+	for i, t := range tasks {
+		tasks[i].service = byID[t.In()]
+	}
+	return err
 }
 
 func (t taskInfo) row(noTrunc bool) taskRow {
@@ -205,11 +250,11 @@ func hostText(p model.PortSpec) string {
 	return p.HostText()
 }
 
-func (a *app) taskInfos(ctx context.Context, q taskQuery) ([]taskInfo, error) {
+func (a *app) taskInfos(ctx context.Context, q taskQuery, listNodes func() ([]nodeInfo, error)) ([]taskInfo, error) {
 	var nodes []nodeInfo
 	var tasks []model.Task
 	err := parallel.Do(
-		func() (err error) { nodes, err = a.ops().Nodes(ctx); return err },
+		func() (err error) { nodes, err = listNodes(); return err },
 		func() (err error) { tasks, err = a.queryTasks(ctx, q); return err })
 	if err != nil {
 		return nil, err

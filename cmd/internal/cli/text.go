@@ -25,9 +25,6 @@ func title(s string) string {
 	return strings.ToUpper(s[:1]) + s[1:]
 }
 
-// cutKey returns the value of a filter if it has the given key.
-func cutKey(filter, key string) (string, bool) { return strings.CutPrefix(filter, key+"=") }
-
 // ago returns the time since at in docker's form.
 func ago(at, now time.Time) string {
 	if at.IsZero() {

@@ -139,10 +139,7 @@ func (a *app) completeVolumeAndNode(cmd *cobra.Command, args []string, prefix st
 }
 
 func (a *app) volumePruneCmd() *cobra.Command {
-	var (
-		all, force bool
-		filters    []string
-	)
+	flags := pruneFlags{kind: ops.PruneOfVolumes}
 	cmd := &cobra.Command{Use: "prune", Short: "Delete the unused volumes on this node", Args: exactly(),
 		Long: `Delete the anonymous volumes on this node that no container mounts and no service needs, and list them.
 With --all, also delete unused named volumes. If no manager is reachable, only empty ones are deleted.
@@ -150,14 +147,10 @@ Like docker volume prune. If there is no terminal for the confirmation, --force 
 		Example:           "  swarmnet volume prune --force\n  swarmnet volume prune -af --filter label=env=test",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			pass, err := parseFilters(filters, map[string]filterFunc[map[string]string]{
-				"label":  ops.HasLabel,
-				"label!": func(labels map[string]string, v string) bool { return !ops.HasLabel(labels, v) },
+			p, err := flags.confirm(a, func(p ops.Prune) string {
+				which := map[bool]string{false: "anonymous volumes", true: "volumes"}[p.All]
+				return "this deletes the unused " + which + " of this node with their data"
 			})
-			if err == nil && !force {
-				which := map[bool]string{false: "anonymous volumes", true: "volumes"}[all]
-				err = a.confirm("this deletes the unused " + which + " of this node with their data")
-			}
 			if err != nil {
 				return err
 			}
@@ -165,16 +158,10 @@ Like docker volume prune. If there is no terminal for the confirmation, --force 
 			if err != nil {
 				return err
 			}
-			deleted, err := ops.PruneVolumes(cmd.Context(), images, all, pass)
-			if deleted != nil {
-				fmt.Fprintf(a.stdout, "Deleted Volumes:\n%s\n", strings.Join(deleted, "\n"))
-			}
-			return err
+			pruned, err := ops.PruneVolumes(cmd.Context(), images, p)
+			return a.showPruned("Volumes", pruned, err)
 		}}
-	cmd.Flags().BoolVarP(&all, "all", "a", false, "also delete named volumes")
-	cmd.Flags().BoolVarP(&force, "force", "f", false, "do not ask for confirmation")
-	cmd.Flags().StringArrayVar(&filters, "filter", nil,
-		"delete only matches of label=KEY[=VALUE] or label!=KEY[=VALUE]")
-	a.mustCompleteFlag(cmd, "filter", completeKeys("label=", "label!="))
+	cmd.Flags().BoolVarP(&flags.all, "all", "a", false, "also delete named volumes")
+	flags.add(a, cmd)
 	return cmd
 }

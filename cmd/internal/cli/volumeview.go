@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/cmd/internal/cli/view"
 	"github.com/swarmnet/swarmnet/model"
@@ -106,6 +107,11 @@ func (a *app) volumeLsCmd() *cobra.Command {
 		cmd            *cobra.Command
 		cluster, sizes bool
 	)
+	filters := filter.Via(ops.VolumeFilters(), func(v listedVolume) ops.ListedVolume {
+		isUsed := len(v.UsedBy) > 0 || cluster && v.Writing
+		return ops.ListedVolume{Name: v.name, Labels: v.local.GetOptions().GetLabels(), Used: isUsed}
+	})
+	filters["node"] = filter.Equal(func(v listedVolume) string { return v.Node })
 	cmd = lsCmd(a, lister[listedVolume, volumeRow]{
 		short: "List the volumes on this node, or of all nodes",
 		long: `List the volumes on this node, with their directories and the containers or services that use them.
@@ -133,29 +139,20 @@ from another machine, unless you name a --node. STATE is one of:
 			return all
 		},
 		quiet: func(r volumeRow) string { return r.Name }, quietText: "names only",
-		list: func(ctx context.Context, _ listFlags) ([]listedVolume, error) {
-			filters, _ := cmd.Flags().GetStringArray("filter")
+		list: func(ctx context.Context, given listFlags) ([]listedVolume, error) {
 			switch {
-			case cluster && valuesOf(filters, "label") != nil:
+			case cluster && given.filters.Has("label"):
 				return nil, usagef("the label filter cannot be combined with --cluster: only a volume's node " +
 					"knows its labels")
 			case cluster:
 				return a.clusterVolumes(cmd, "", sizes)
-			case valuesOf(filters, "node") != nil:
+			case given.filters.Has("node"):
 				return nil, usagef("the node filter needs --cluster")
 			}
 			return a.nodeVolumes(ctx, "", sizes)
 		},
-		filters: map[string]filterFunc[listedVolume]{
-			"name":  func(v listedVolume, part string) bool { return strings.Contains(v.name, part) },
-			"node":  func(v listedVolume, name string) bool { return v.Node == name },
-			"label": func(v listedVolume, l string) bool { return ops.HasLabel(v.local.GetOptions().GetLabels(), l) },
-			"dangling": func(v listedVolume, is string) bool {
-				return (len(v.UsedBy) == 0 && !(cluster && v.Writing)) == (is == "true")
-			},
-		},
-		values: map[string][]string{"dangling": {"true", "false"}},
-		row:    func(v listedVolume, noTrunc bool) volumeRow { return v.row(a.now(), noTrunc) },
+		filters: filters, nodeKey: "node",
+		row: func(v listedVolume, noTrunc bool) volumeRow { return v.row(a.now(), noTrunc) },
 	})
 	cmd.PreRun = func(*cobra.Command, []string) { cluster = cluster || !a.hasNode() }
 	cmd.Flags().BoolVar(&cluster, "cluster", false, "list the volumes of all nodes")
