@@ -7,8 +7,7 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/types/known/durationpb"
-
+	"github.com/swarmnet/swarmnet/client/follow"
 	"github.com/swarmnet/swarmnet/internal/spec/release"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/model"
@@ -28,9 +27,9 @@ func (c *Client) Wait(ctx context.Context, ref string) (*pb.Service, error) {
 	var first, last *pb.Service
 	// The last problem is kept, because a crash loop has none while its task runs.
 	var problem string
-	req := &pb.WaitServiceRequest{Ref: ref, Timeout: durationpb.New(0)} // the first answer has the release
-	for {
-		s, err := c.WaitService(ctx, req)
+	service := follow.Service{Ref: ref}
+	for ctx.Err() == nil {
+		s, _, err := service.Next(ctx, c, waitStep)
 		switch {
 		case err == nil:
 			first, last = cmp.Or(first, s), s
@@ -40,14 +39,13 @@ func (c *Client) Wait(ctx context.Context, ref string) (*pb.Service, error) {
 			if problems := s.GetStatus().GetProblems(); len(problems) > 0 {
 				problem = problems[0].GetReason()
 			}
-			req.Timeout = durationpb.New(waitStep)
 		case ctx.Err() == nil && !c.isTemporary(err):
 			return nil, err
-		}
-		if !wake.Sleep(ctx, 100*time.Millisecond) {
-			return last, unfinished(ref, problem, ctx.Err())
+		default:
+			wake.Sleep(ctx, 100*time.Millisecond)
 		}
 	}
+	return last, unfinished(ref, problem, ctx.Err())
 }
 
 // outcome reports whether the wait for the release of first is over, and returns its result.

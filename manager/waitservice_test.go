@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -69,4 +70,33 @@ func TestWaitService(t *testing.T) {
 	if r := <-done; status.Code(r.err) != codes.NotFound {
 		t.Errorf("a removed service: %v, %v", r.s, r.err)
 	}
+}
+
+// A caller that shows progress gets each new status, and waits for one even if the service has converged.
+func TestWaitServiceReturnsWhenTheStatusIsNotTheSeenOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAlone(t, nil)
+		id := derived[model.ServiceID]("web")
+		spec := model.ServiceSpec{Name: "web", Task: model.TaskSpec{Command: []string{"a"}}}
+		a.apply(t, state.CreateService{Service: model.Service{ID: id, Spec: spec}})
+		a.apply(t, planner.Plan(a.newest, a.now)...)
+		first, err := a.control.WaitService(t.Context(), &pb.WaitServiceRequest{Ref: "web"})
+		if err != nil || !first.GetStatus().GetConverged() {
+			t.Fatalf("a service without replicas: %v, %v", first.GetStatus(), err)
+		}
+		answers := make(chan *pb.Service, 1)
+		go func() {
+			s, _ := a.control.WaitService(t.Context(), &pb.WaitServiceRequest{Ref: "web", Seen: first.GetStatus()})
+			answers <- s
+		}()
+		time.Sleep(time.Minute)
+		if len(answers) > 0 {
+			t.Fatal("the call has returned without news")
+		}
+		spec.Replicas = 2
+		a.apply(t, state.UpdateService{ID: id, Spec: spec})
+		if st := (<-answers).GetStatus(); st.GetConverged() || st.GetDesired() != 2 {
+			t.Errorf("the status after scaling is %v", st)
+		}
+	})
 }

@@ -37,7 +37,7 @@ func (c Client) TakePorts(ctx context.Context, ref string, ports []model.PortSpe
 // may still lead clients to the former owner. note gets a line whenever other nodes are awaited.
 func (c Client) AwaitPorts(ctx context.Context, taken Change, note func(line string)) error {
 	began, noted := time.Now(), ""
-	for pause := pollPeriod; ; pause = min(2*pause, retryPeriod) { // the list of a large cluster is long
+	for pause := 50 * time.Millisecond; ; pause = min(2*pause, retryPeriod) { // the list of a large cluster is long
 		nodes, err := repeat(ctx, c, isUnanswered, func() ([]Node, error) { return c.Nodes(ctx) })
 		if err != nil {
 			return err

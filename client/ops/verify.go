@@ -8,12 +8,11 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/spec/release"
-	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
-	// verifyPeriod is the interval between two checks of new tasks. Each check reads all tasks of the service.
+	// verifyPeriod is the interval at which a wait reads the nodes, or the tasks of a service that keeps failing.
 	verifyPeriod = 500 * time.Millisecond
 	// maxEarlyEnds is the number of failed verifications after which a command stops waiting.
 	maxEarlyEnds = 3
@@ -53,9 +52,18 @@ func (w *serviceWait) verify(ctx context.Context, s Service) (bool, error) {
 	if left > 0 {
 		w.Show(fmt.Sprintf("checking for %v that the new tasks keep running", left.Round(100*time.Millisecond)))
 	}
-	for end := time.Now().Add(left); time.Now().Before(end); {
-		wake.Sleep(ctx, min(verifyPeriod, time.Until(end)))
+	// A task that ends changes the status. So the tasks are read only after a change, and at the end.
+	for end := time.Now().Add(left); left > 0; {
+		_, changed, err := w.next(ctx, min(left, tickPeriod))
+		if err != nil {
+			return false, err
+		}
+		left = time.Until(end)
+		if !changed && left > 0 {
+			continue
+		}
 		if steady, err := w.keepRunning(ctx, watched); !steady {
+			w.service.Forget() // the next step must not wait for a change that has already happened
 			return false, err
 		}
 	}
@@ -95,8 +103,9 @@ func (w *serviceWait) keepRunning(ctx context.Context, watched map[model.TaskID]
 	if err != nil {
 		return false, err
 	}
-	s, verdict, err := w.judge(ctx)
-	if err != nil || verdict.Outcome == release.Overtaken || verdict.Outcome == release.Failed {
+	// The service is read after the tasks, so that it explains a task that a rollback or another client has stopped.
+	s, _, err := w.next(ctx, 0)
+	if outcome := w.judge(s).Outcome; err != nil || outcome == release.Overtaken || outcome == release.Failed {
 		return false, err
 	}
 	steady := 0

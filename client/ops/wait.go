@@ -11,14 +11,15 @@ import (
 
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/client/follow"
 	"github.com/swarmnet/swarmnet/internal/spec/release"
-	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/model"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// pollPeriod is the interval between two checks for convergence. Each check reads one service.
-const pollPeriod = 50 * time.Millisecond
+// tickPeriod is the longest time between two steps of a wait, because some notes and limits depend only on time.
+const tickPeriod = time.Second
 
 // answerTimeout bounds how long a command waits for nodes to add a converged service to their balancers.
 const answerTimeout = 10 * time.Second
@@ -54,6 +55,7 @@ type serviceWait struct {
 	changed Change
 	asked   model.Service // of changed
 	began   time.Time
+	service follow.Service
 
 	hope    patience
 	advice  adviser
@@ -74,14 +76,15 @@ func (c Client) waitForService(ctx context.Context, changed Change, how Waiting)
 	}
 	w := &serviceWait{
 		Waiting: how, client: c, changed: changed, asked: asked, began: time.Now(),
-		hope: newPatience(), advice: adviser{c: c, w: how, told: map[string]bool{}}, members: newMemberNotes(),
+		service: follow.Service{Ref: changed.GetId(), Progress: true},
+		hope:    newPatience(), advice: adviser{c: c, w: how, told: map[string]bool{}}, members: newMemberNotes(),
 		seenStarting: map[model.TaskID]bool{}, silentNodes: map[model.NodeID]bool{},
 	}
 	for {
 		if over, err := w.step(ctx); over || err != nil {
 			return err
 		}
-		if !wake.Sleep(ctx, pollPeriod) {
+		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
@@ -91,18 +94,35 @@ func (w *serviceWait) tasks(ctx context.Context) ([]model.Task, error) {
 	return poll(ctx, w.client, w.client.Tasks, TaskSource{Service: w.changed.GetId()})
 }
 
-// judge reads the service. A change of its settings alone is content with any release.
-func (w *serviceWait) judge(ctx context.Context) (Service, release.Verdict, error) {
-	s, err := poll(ctx, w.client, w.client.Service, w.changed.GetId())
-	if w.changed.OnlySettings {
-		return s, release.Judge(s.Service, s.Service, s.Status), err
-	}
-	return s, release.Judge(w.asked, s.Service, s.Status), err
+// next returns the service when its status has changed, or after a time limit. It outlasts an election.
+func (w *serviceWait) next(ctx context.Context, limit time.Duration) (s Service, changed bool, err error) {
+	s, err = repeat(ctx, w.client, isUnanswered, func() (Service, error) {
+		control, err := w.client.control(ctx)
+		if err != nil {
+			return Service{}, err
+		}
+		var m *pb.Service
+		m, changed, err = w.service.Next(ctx, control, limit)
+		if err != nil {
+			return Service{}, cmp.Or(ctx.Err(), err)
+		}
+		return serviceFrom(m)
+	})
+	return s, changed, err
 }
 
-// step reads the service once, and reports whether the wait is over.
+// judge returns the state of the release. A change of the service's settings alone is content with any release.
+func (w *serviceWait) judge(s Service) release.Verdict {
+	if w.changed.OnlySettings {
+		return release.Judge(s.Service, s.Service, s.Status)
+	}
+	return release.Judge(w.asked, s.Service, s.Status)
+}
+
+// step awaits the next state of the service, and reports whether the wait is over.
 func (w *serviceWait) step(ctx context.Context) (over bool, err error) {
-	s, verdict, err := w.judge(ctx)
+	s, _, err := w.next(ctx, tickPeriod)
+	verdict := w.judge(s)
 	state, isJob := convergence(s), s.Spec.Mode.IsJob()
 	switch {
 	case err != nil:

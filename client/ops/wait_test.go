@@ -13,7 +13,9 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/model"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
+	"google.golang.org/protobuf/proto"
 )
 
 func TestWaitWithoutAnAnswerSaysThatTheChangeIsStored(t *testing.T) {
@@ -96,5 +98,61 @@ func TestPatience(t *testing.T) {
 		"0 of 2 tasks running: exit status 2|0 of 2 tasks running: no suitable node"
 	if got := strings.Join(told, "|"); got != want {
 		t.Errorf("told %s, want %s", got, want)
+	}
+}
+
+// slowRollout is a manager whose service gets one of its two tasks every ten seconds.
+type slowRollout struct {
+	grpc.ClientConnInterface
+	began       time.Time
+	ignoresSeen bool // as at feature level 11
+	calls       int
+}
+
+func (m *slowRollout) service() *pb.Service {
+	s := wire.ServiceToProto(model.Service{Spec: model.DefaultServiceSpec()})
+	n := min(uint32(time.Since(m.began)/(10*time.Second)), 2)
+	s.Status = &pb.ServiceStatus{Desired: 2, Running: n, Updated: n, Converged: n == 2}
+	return s
+}
+
+func (m *slowRollout) Invoke(_ context.Context, _ string, in, out any, _ ...grpc.CallOption) error {
+	m.calls++
+	switch req := in.(type) {
+	case *pb.ListTasksRequest:
+		task := model.Task{Desired: model.DesireRunning, Status: model.TaskStatus{State: model.TaskRunning}}
+		for _, task.ID = range []model.TaskID{"a", "b"} {
+			out := out.(*pb.ListTasksResponse)
+			out.Tasks = append(out.Tasks, wire.TaskToProto(task))
+		}
+	case *pb.WaitServiceRequest:
+		hasNews := func() bool { return !proto.Equal(m.service().GetStatus(), req.GetSeen()) }
+		if m.ignoresSeen || req.GetSeen() == nil {
+			hasNews = func() bool { return m.service().GetStatus().GetConverged() }
+		}
+		for end := time.Now().Add(req.GetTimeout().AsDuration()); !hasNews() && time.Now().Before(end); {
+			time.Sleep(time.Millisecond)
+		}
+		proto.Merge(out.(*pb.Service), m.service())
+	}
+	return nil
+}
+
+// A wait of 25 s shows each step with few calls, also during a rolling upgrade.
+func TestWaitShowsProgressWithoutPolling(t *testing.T) {
+	for ignoresSeen, mostCalls := range map[bool]int{false: 32, true: 48} {
+		synctest.Test(t, func(t *testing.T) {
+			m := &slowRollout{began: time.Now(), ignoresSeen: ignoresSeen}
+			c := Client{Dial: func(context.Context) (grpc.ClientConnInterface, error) { return m, nil }}
+			var lines []string
+			show := func(line string) { lines = append(lines, line) }
+			w := Waiting{Verify: 5 * time.Second, Show: show, End: show, Note: show}
+			err := c.WaitForService(t.Context(), Change{Service: m.service()}, w)
+			const want = "0 of 2 tasks running|1 of 2 tasks running|2 of 2 tasks running, answering on 0 of 0 nodes|" +
+				"checking for 5s that the new tasks keep running|service converged"
+			if got := strings.Join(lines, "|"); err != nil || got != want || m.calls > mostCalls {
+				t.Errorf("ignoresSeen %t: %d calls show %s: %v", ignoresSeen, m.calls, got, err)
+			}
+		})
 	}
 }

@@ -8,6 +8,7 @@ package controlapi
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc/codes"
@@ -59,6 +60,8 @@ type Server struct {
 	b      Backend
 	kept   keptStates
 	budget budget
+	// waiting counts the calls of WaitService.
+	waiting atomic.Int64
 	// writing is held for reading by each write that has a reservation of the budget.
 	writing sync.RWMutex
 	// placing is held by the creation of a service with companions, because each must see the node of the one before.

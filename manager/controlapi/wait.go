@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
+	"google.golang.org/protobuf/proto"
 )
 
 // serviceToProto returns a function that converts a service and adds its status.
@@ -38,6 +39,10 @@ func serviceToProto(v *state.State) func(model.Service) *pb.Service {
 const (
 	// waitPause is the minimum time between two computations of a status, because thousands of tasks may start at once.
 	waitPause = 20 * time.Millisecond
+	// pausePerCall lengthens that time for the calls of a large stack. Together they compute 200 statuses a second.
+	pausePerCall = 5 * time.Millisecond
+	// progressPause is the minimum duration of a call that only reports progress, so that its caller needs no limit.
+	progressPause = 50 * time.Millisecond
 	// answerEarly is the time before the deadline of a call at which WaitService answers, so that the answer arrives.
 	answerEarly = 500 * time.Millisecond
 )
@@ -64,7 +69,7 @@ func (s *Server) awaitState(ctx context.Context, limit time.Duration,
 }
 
 // WaitService returns a service when it has converged, when its update was paused, when it is a job and has
-// failed, or when the time is over.
+// failed, or when the time is over. With a seen status, it returns when the service has another one.
 func (s *Server) WaitService(ctx context.Context, req *pb.WaitServiceRequest) (*pb.Service, error) {
 	over, cancel := ctx, context.CancelFunc(func() {})
 	if deadline, ok := ctx.Deadline(); ok {
@@ -82,21 +87,31 @@ func (s *Server) WaitService(ctx context.Context, req *pb.WaitServiceRequest) (*
 	if err != nil {
 		return nil, err
 	}
+	s.waiting.Add(1)
+	defer s.waiting.Add(-1)
+	soon, cancelSoon := context.WithTimeout(over, progressPause)
+	defer cancelSoon()
 	for {
-		m := serviceToProto(v)(svc)
+		m, computed := serviceToProto(v)(svc), time.Now()
 		st, _ := wire.ServiceStatusFromProto(m.GetStatus())
-		if release.Judge(svc, svc, st).Outcome != release.Waiting || over.Err() != nil {
+		isNews := !proto.Equal(m.GetStatus(), req.GetSeen())
+		if isNews && req.GetSeen() != nil {
+			over = soon
+		}
+		isDecided := release.Judge(svc, svc, st).Outcome != release.Waiting
+		if isNews && isDecided || over.Err() != nil {
 			return m, ctx.Err()
 		}
 		changed := s.b.Changed()
 		if s.b.View() == v {
 			select {
 			case <-over.Done():
-				continue
+				return m, ctx.Err()
 			case <-changed:
 			}
 		}
-		wake.Sleep(over, waitPause)
+		pause := max(waitPause, time.Duration(s.waiting.Load())*pausePerCall)
+		wake.Sleep(over, pause-time.Since(computed))
 		v = s.b.View()
 		now, ok := v.Service(svc.ID)
 		if !ok || now.Removing {

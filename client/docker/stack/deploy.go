@@ -116,12 +116,12 @@ func (p *Plan) preparations(ctx context.Context, note func(string)) [][]step {
 // deployment is the state of deploying all services.
 type deployment struct {
 	Progress
-	client, poller ops.Client
-	companions     companionIndex
-	slots          chan struct{} // has an item for each service that is being stored
-	stored, ready  map[*service]*event
-	awaited        map[*service]bool // others wait until it is ready
-	releases       releases
+	client        ops.Client
+	companions    companionIndex
+	slots         chan struct{} // has an item for each service that is being stored
+	stored, ready map[*service]*event
+	awaited       map[*service]bool // others wait until it is ready
+	releases      releases
 }
 
 // event happens once, with success or without.
@@ -140,7 +140,7 @@ func (e *event) happen(ok bool) {
 
 func (p *Plan) deployServices(ctx context.Context, to Progress) error {
 	d := deployment{
-		Progress: to, client: p.client, poller: throttled(p.client), slots: make(chan struct{}, parallel.Width),
+		Progress: to, client: p.client, slots: make(chan struct{}, parallel.Width),
 		stored: map[*service]*event{}, ready: map[*service]*event{}, awaited: map[*service]bool{},
 		companions: p.indexCompanions(), releases: releases{stack: p.stack.Name, left: map[string]model.Service{}},
 	}

@@ -140,7 +140,7 @@ func (d *deployment) awaitHandover(ctx context.Context, s *service, h handover) 
 		for _, t := range tasks {
 			seen[t.ID] = t
 		}
-		all, err := d.poller.Tasks(ctx, ops.TaskSource{Service: string(h.from.id)})
+		all, err := d.client.Tasks(ctx, ops.TaskSource{Service: string(h.from.id)})
 		if err := unlessGone(err); err != nil {
 			return err
 		}
@@ -150,7 +150,7 @@ func (d *deployment) awaitHandover(ctx context.Context, s *service, h handover) 
 		}
 		d.Show(s.Spec.Name, fmt.Sprintf("waiting for %s to stop writing to %s", h.from.name, name))
 	}
-	nodes, err := d.poller.Nodes(ctx)
+	nodes, err := d.client.Nodes(ctx)
 	if down := awayNode(slices.Collect(maps.Values(seen)), nodes, model.NodeDown); down != "" && volume {
 		return fmt.Errorf("%s may still write to %s on node %s, which is down: "+
 			"deploy again when that node is switched off, or is back and has stopped the task", h.from.name, name, down)

@@ -57,7 +57,7 @@ func (r *releases) replaced(ctx context.Context, c ops.Client) (out []model.Serv
 // checkNotOvertaken returns an error if another client has replaced a release of this deploy. A rollback holds back
 // only the services that depend on it.
 func (d *deployment) checkNotOvertaken(ctx context.Context) error {
-	replaced, err := d.releases.replaced(ctx, d.poller)
+	replaced, err := d.releases.replaced(ctx, d.client)
 	for _, s := range replaced {
 		if !release.RollsBack(s.Update) {
 			return overtaken(s.Spec.Name)
@@ -72,7 +72,7 @@ func (d *deployment) conclude(ctx context.Context, services []*service, errs []e
 	if len(services) == 1 || (d.Detach && failed == nil) {
 		return failed
 	}
-	replaced, err := d.releases.replaced(ctx, d.poller)
+	replaced, err := d.releases.replaced(ctx, d.client)
 	if err != nil {
 		return errors.Join(failed, err)
 	}

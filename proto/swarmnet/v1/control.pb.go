@@ -2386,7 +2386,10 @@ type WaitServiceRequest struct {
 	// Reference to the service.
 	Ref string `protobuf:"bytes,1,opt,name=ref,proto3" json:"ref,omitempty"`
 	// Maximum time to wait. Absent: until shortly before the deadline of the call, or without limit if it has none.
-	Timeout       *durationpb.Duration `protobuf:"bytes,2,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	Timeout *durationpb.Duration `protobuf:"bytes,2,opt,name=timeout,proto3" json:"timeout,omitempty"`
+	// The status from the last answer, for a caller that shows progress. If it is set, the call waits until the status is
+	// another one, whether or not the service has converged. A manager of an earlier release ignores it.
+	Seen          *ServiceStatus `protobuf:"bytes,3,opt,name=seen,proto3" json:"seen,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2431,6 +2434,13 @@ func (x *WaitServiceRequest) GetRef() string {
 func (x *WaitServiceRequest) GetTimeout() *durationpb.Duration {
 	if x != nil {
 		return x.Timeout
+	}
+	return nil
+}
+
+func (x *WaitServiceRequest) GetSeen() *ServiceStatus {
+	if x != nil {
+		return x.Seen
 	}
 	return nil
 }
@@ -3796,7 +3806,7 @@ var File_swarmnet_v1_control_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/control.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/binds.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\x1d\n" +
+	"\x19swarmnet/v1/control.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a google/protobuf/field_mask.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/binds.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\x1d\n" +
 	"\tObjectRef\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\"j\n" +
 	"\x12ReleaseSlotRequest\x12\x18\n" +
@@ -3961,10 +3971,11 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x14ListServicesResponse\x120\n" +
 	"\bservices\x18\x01 \x03(\v2\x14.swarmnet.v1.ServiceR\bservices\x12\x1a\n" +
 	"\brevision\x18\x02 \x01(\x04R\brevision\x12&\n" +
-	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"[\n" +
+	"\x0fnext_page_token\x18\x03 \x01(\tR\rnextPageToken\"\x95\x01\n" +
 	"\x12WaitServiceRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x123\n" +
-	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\"\x17\n" +
+	"\atimeout\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x128\n" +
+	"\x04seen\x18\x03 \x01(\v2\x1a.swarmnet.v1.ServiceStatusB\b\x90\xb5\x18\f\x98\xb5\x18\x01R\x04seen\"\x17\n" +
 	"\x15RemoveServiceResponse\"\xe1\x04\n" +
 	"\x13CheckChangesRequest\x12J\n" +
 	"\x0ecreate_network\x18\x01 \x01(\v2!.swarmnet.v1.CreateNetworkRequestH\x00R\rcreateNetwork\x12J\n" +
@@ -4218,37 +4229,38 @@ var file_swarmnet_v1_control_proto_goTypes = []any{
 	(*RegistryLogin)(nil),                 // 72: swarmnet.v1.RegistryLogin
 	(*PortSpec)(nil),                      // 73: swarmnet.v1.PortSpec
 	(ServiceMode)(0),                      // 74: swarmnet.v1.ServiceMode
-	(*PutSecretRequest)(nil),              // 75: swarmnet.v1.PutSecretRequest
-	(*SetServiceLoginRequest)(nil),        // 76: swarmnet.v1.SetServiceLoginRequest
-	(*timestamppb.Timestamp)(nil),         // 77: google.protobuf.Timestamp
-	(DesiredState)(0),                     // 78: swarmnet.v1.DesiredState
-	(TaskState)(0),                        // 79: swarmnet.v1.TaskState
-	(*Task)(nil),                          // 80: swarmnet.v1.Task
-	(*Endpoint)(nil),                      // 81: swarmnet.v1.Endpoint
-	(*Cluster)(nil),                       // 82: swarmnet.v1.Cluster
-	(*Origin)(nil),                        // 83: swarmnet.v1.Origin
-	(*Sandbox)(nil),                       // 84: swarmnet.v1.Sandbox
-	(*ListHoldsRequest)(nil),              // 85: swarmnet.v1.ListHoldsRequest
-	(*ListClusterVolumesRequest)(nil),     // 86: swarmnet.v1.ListClusterVolumesRequest
-	(*ForgetVolumeRequest)(nil),           // 87: swarmnet.v1.ForgetVolumeRequest
-	(*ActivateVolumeRequest)(nil),         // 88: swarmnet.v1.ActivateVolumeRequest
-	(*PlanBindsRequest)(nil),              // 89: swarmnet.v1.PlanBindsRequest
-	(*FindPathsRequest)(nil),              // 90: swarmnet.v1.FindPathsRequest
-	(*ListSecretsRequest)(nil),            // 91: swarmnet.v1.ListSecretsRequest
-	(*GetSecretRequest)(nil),              // 92: swarmnet.v1.GetSecretRequest
-	(*RemoveSecretRequest)(nil),           // 93: swarmnet.v1.RemoveSecretRequest
-	(*NodeDiff)(nil),                      // 94: swarmnet.v1.NodeDiff
-	(*ListHoldsResponse)(nil),             // 95: swarmnet.v1.ListHoldsResponse
-	(*ListClusterVolumesResponse)(nil),    // 96: swarmnet.v1.ListClusterVolumesResponse
-	(*ForgetVolumeResponse)(nil),          // 97: swarmnet.v1.ForgetVolumeResponse
-	(*ActivateVolumeResponse)(nil),        // 98: swarmnet.v1.ActivateVolumeResponse
-	(*PlanBindsResponse)(nil),             // 99: swarmnet.v1.PlanBindsResponse
-	(*FindPathsResponse)(nil),             // 100: swarmnet.v1.FindPathsResponse
-	(*PutSecretResponse)(nil),             // 101: swarmnet.v1.PutSecretResponse
-	(*ListSecretsResponse)(nil),           // 102: swarmnet.v1.ListSecretsResponse
-	(*Secret)(nil),                        // 103: swarmnet.v1.Secret
-	(*RemoveSecretResponse)(nil),          // 104: swarmnet.v1.RemoveSecretResponse
-	(*SetServiceLoginResponse)(nil),       // 105: swarmnet.v1.SetServiceLoginResponse
+	(*ServiceStatus)(nil),                 // 75: swarmnet.v1.ServiceStatus
+	(*PutSecretRequest)(nil),              // 76: swarmnet.v1.PutSecretRequest
+	(*SetServiceLoginRequest)(nil),        // 77: swarmnet.v1.SetServiceLoginRequest
+	(*timestamppb.Timestamp)(nil),         // 78: google.protobuf.Timestamp
+	(DesiredState)(0),                     // 79: swarmnet.v1.DesiredState
+	(TaskState)(0),                        // 80: swarmnet.v1.TaskState
+	(*Task)(nil),                          // 81: swarmnet.v1.Task
+	(*Endpoint)(nil),                      // 82: swarmnet.v1.Endpoint
+	(*Cluster)(nil),                       // 83: swarmnet.v1.Cluster
+	(*Origin)(nil),                        // 84: swarmnet.v1.Origin
+	(*Sandbox)(nil),                       // 85: swarmnet.v1.Sandbox
+	(*ListHoldsRequest)(nil),              // 86: swarmnet.v1.ListHoldsRequest
+	(*ListClusterVolumesRequest)(nil),     // 87: swarmnet.v1.ListClusterVolumesRequest
+	(*ForgetVolumeRequest)(nil),           // 88: swarmnet.v1.ForgetVolumeRequest
+	(*ActivateVolumeRequest)(nil),         // 89: swarmnet.v1.ActivateVolumeRequest
+	(*PlanBindsRequest)(nil),              // 90: swarmnet.v1.PlanBindsRequest
+	(*FindPathsRequest)(nil),              // 91: swarmnet.v1.FindPathsRequest
+	(*ListSecretsRequest)(nil),            // 92: swarmnet.v1.ListSecretsRequest
+	(*GetSecretRequest)(nil),              // 93: swarmnet.v1.GetSecretRequest
+	(*RemoveSecretRequest)(nil),           // 94: swarmnet.v1.RemoveSecretRequest
+	(*NodeDiff)(nil),                      // 95: swarmnet.v1.NodeDiff
+	(*ListHoldsResponse)(nil),             // 96: swarmnet.v1.ListHoldsResponse
+	(*ListClusterVolumesResponse)(nil),    // 97: swarmnet.v1.ListClusterVolumesResponse
+	(*ForgetVolumeResponse)(nil),          // 98: swarmnet.v1.ForgetVolumeResponse
+	(*ActivateVolumeResponse)(nil),        // 99: swarmnet.v1.ActivateVolumeResponse
+	(*PlanBindsResponse)(nil),             // 100: swarmnet.v1.PlanBindsResponse
+	(*FindPathsResponse)(nil),             // 101: swarmnet.v1.FindPathsResponse
+	(*PutSecretResponse)(nil),             // 102: swarmnet.v1.PutSecretResponse
+	(*ListSecretsResponse)(nil),           // 103: swarmnet.v1.ListSecretsResponse
+	(*Secret)(nil),                        // 104: swarmnet.v1.Secret
+	(*RemoveSecretResponse)(nil),          // 105: swarmnet.v1.RemoveSecretResponse
+	(*SetServiceLoginResponse)(nil),       // 106: swarmnet.v1.SetServiceLoginResponse
 }
 var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	5,   // 0: swarmnet.v1.RebalanceServicesResponse.moves:type_name -> swarmnet.v1.TaskMove
@@ -4293,142 +4305,143 @@ var file_swarmnet_v1_control_proto_depIdxs = []int32{
 	56,  // 39: swarmnet.v1.ListServicesRequest.read_mask:type_name -> google.protobuf.FieldMask
 	53,  // 40: swarmnet.v1.ListServicesResponse.services:type_name -> swarmnet.v1.Service
 	58,  // 41: swarmnet.v1.WaitServiceRequest.timeout:type_name -> google.protobuf.Duration
-	21,  // 42: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
-	25,  // 43: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
-	75,  // 44: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
-	33,  // 45: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
-	34,  // 46: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
-	76,  // 47: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
-	0,   // 48: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
-	35,  // 49: swarmnet.v1.CheckChangesRequest.take_ports:type_name -> swarmnet.v1.TakePortsRequest
-	42,  // 50: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
-	77,  // 51: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
-	77,  // 52: swarmnet.v1.ServiceLogsRequest.until:type_name -> google.protobuf.Timestamp
-	77,  // 53: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
-	78,  // 54: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
-	79,  // 55: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
-	65,  // 56: swarmnet.v1.ListTasksRequest.any_of:type_name -> swarmnet.v1.Selector
-	80,  // 57: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
-	81,  // 58: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	81,  // 59: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
-	77,  // 60: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
-	77,  // 61: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
-	77,  // 62: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
-	82,  // 63: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
-	62,  // 64: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
-	66,  // 65: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
-	53,  // 66: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
-	80,  // 67: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
-	81,  // 68: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
-	70,  // 69: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
-	83,  // 70: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
-	51,  // 71: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
-	84,  // 72: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
-	6,   // 73: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
-	7,   // 74: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
-	8,   // 75: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
-	10,  // 76: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
-	0,   // 77: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
-	13,  // 78: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
-	15,  // 79: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
-	0,   // 80: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
-	18,  // 81: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
-	0,   // 82: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
-	19,  // 83: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
-	0,   // 84: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
-	0,   // 85: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
-	21,  // 86: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
-	22,  // 87: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
-	0,   // 88: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
-	25,  // 89: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
-	0,   // 90: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
-	33,  // 91: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
-	34,  // 92: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
-	35,  // 93: swarmnet.v1.Control.TakePorts:input_type -> swarmnet.v1.TakePortsRequest
-	1,   // 94: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
-	85,  // 95: swarmnet.v1.Control.ListHolds:input_type -> swarmnet.v1.ListHoldsRequest
-	86,  // 96: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
-	87,  // 97: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
-	88,  // 98: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
-	89,  // 99: swarmnet.v1.Control.PlanBinds:input_type -> swarmnet.v1.PlanBindsRequest
-	90,  // 100: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
-	2,   // 101: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
-	0,   // 102: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
-	36,  // 103: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
-	0,   // 104: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
-	38,  // 105: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
-	0,   // 106: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
-	27,  // 107: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
-	28,  // 108: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
-	0,   // 109: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	30,  // 110: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
-	31,  // 111: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
-	0,   // 112: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
-	75,  // 113: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
-	91,  // 114: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
-	92,  // 115: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
-	93,  // 116: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
-	76,  // 117: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
-	40,  // 118: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
-	43,  // 119: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
-	45,  // 120: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
-	47,  // 121: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
-	49,  // 122: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
-	82,  // 123: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
-	82,  // 124: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
-	9,   // 125: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
-	11,  // 126: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
-	12,  // 127: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
-	14,  // 128: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
-	17,  // 129: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
-	62,  // 130: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
-	62,  // 131: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
-	62,  // 132: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
-	20,  // 133: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
-	4,   // 134: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
-	94,  // 135: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
-	66,  // 136: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
-	23,  // 137: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
-	66,  // 138: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
-	66,  // 139: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
-	26,  // 140: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
-	53,  // 141: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
-	53,  // 142: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
-	53,  // 143: swarmnet.v1.Control.TakePorts:output_type -> swarmnet.v1.Service
-	53,  // 144: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
-	95,  // 145: swarmnet.v1.Control.ListHolds:output_type -> swarmnet.v1.ListHoldsResponse
-	96,  // 146: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
-	97,  // 147: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
-	98,  // 148: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
-	99,  // 149: swarmnet.v1.Control.PlanBinds:output_type -> swarmnet.v1.PlanBindsResponse
-	100, // 150: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
-	3,   // 151: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
-	53,  // 152: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
-	37,  // 153: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
-	53,  // 154: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
-	53,  // 155: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
-	39,  // 156: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
-	70,  // 157: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	29,  // 158: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
-	70,  // 159: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	70,  // 160: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	70,  // 161: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
-	32,  // 162: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
-	101, // 163: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
-	102, // 164: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
-	103, // 165: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
-	104, // 166: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
-	105, // 167: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
-	41,  // 168: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
-	44,  // 169: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
-	46,  // 170: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
-	48,  // 171: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
-	50,  // 172: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
-	123, // [123:173] is the sub-list for method output_type
-	73,  // [73:123] is the sub-list for method input_type
-	73,  // [73:73] is the sub-list for extension type_name
-	73,  // [73:73] is the sub-list for extension extendee
-	0,   // [0:73] is the sub-list for field type_name
+	75,  // 42: swarmnet.v1.WaitServiceRequest.seen:type_name -> swarmnet.v1.ServiceStatus
+	21,  // 43: swarmnet.v1.CheckChangesRequest.create_network:type_name -> swarmnet.v1.CreateNetworkRequest
+	25,  // 44: swarmnet.v1.CheckChangesRequest.update_network:type_name -> swarmnet.v1.UpdateNetworkRequest
+	76,  // 45: swarmnet.v1.CheckChangesRequest.put_secret:type_name -> swarmnet.v1.PutSecretRequest
+	33,  // 46: swarmnet.v1.CheckChangesRequest.create_service:type_name -> swarmnet.v1.CreateServiceRequest
+	34,  // 47: swarmnet.v1.CheckChangesRequest.update_service:type_name -> swarmnet.v1.UpdateServiceRequest
+	77,  // 48: swarmnet.v1.CheckChangesRequest.set_service_login:type_name -> swarmnet.v1.SetServiceLoginRequest
+	0,   // 49: swarmnet.v1.CheckChangesRequest.remove_service:type_name -> swarmnet.v1.ObjectRef
+	35,  // 50: swarmnet.v1.CheckChangesRequest.take_ports:type_name -> swarmnet.v1.TakePortsRequest
+	42,  // 51: swarmnet.v1.CheckChangesResponse.refused:type_name -> swarmnet.v1.RefusedCall
+	78,  // 52: swarmnet.v1.ServiceLogsRequest.since:type_name -> google.protobuf.Timestamp
+	78,  // 53: swarmnet.v1.ServiceLogsRequest.until:type_name -> google.protobuf.Timestamp
+	78,  // 54: swarmnet.v1.ServiceLogLine.at:type_name -> google.protobuf.Timestamp
+	79,  // 55: swarmnet.v1.ListTasksRequest.desired_states:type_name -> swarmnet.v1.DesiredState
+	80,  // 56: swarmnet.v1.ListTasksRequest.states:type_name -> swarmnet.v1.TaskState
+	65,  // 57: swarmnet.v1.ListTasksRequest.any_of:type_name -> swarmnet.v1.Selector
+	81,  // 58: swarmnet.v1.ListTasksResponse.tasks:type_name -> swarmnet.v1.Task
+	82,  // 59: swarmnet.v1.ListTasksResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	82,  // 60: swarmnet.v1.ListEndpointsResponse.endpoints:type_name -> swarmnet.v1.Endpoint
+	78,  // 61: swarmnet.v1.EventsRequest.since_time:type_name -> google.protobuf.Timestamp
+	78,  // 62: swarmnet.v1.EventsRequest.until:type_name -> google.protobuf.Timestamp
+	78,  // 63: swarmnet.v1.Event.at:type_name -> google.protobuf.Timestamp
+	83,  // 64: swarmnet.v1.Event.cluster:type_name -> swarmnet.v1.Cluster
+	62,  // 65: swarmnet.v1.Event.node:type_name -> swarmnet.v1.Node
+	66,  // 66: swarmnet.v1.Event.network:type_name -> swarmnet.v1.Network
+	53,  // 67: swarmnet.v1.Event.service:type_name -> swarmnet.v1.Service
+	81,  // 68: swarmnet.v1.Event.task:type_name -> swarmnet.v1.Task
+	82,  // 69: swarmnet.v1.Event.endpoint:type_name -> swarmnet.v1.Endpoint
+	70,  // 70: swarmnet.v1.Event.address:type_name -> swarmnet.v1.FloatingAddress
+	84,  // 71: swarmnet.v1.Event.origin:type_name -> swarmnet.v1.Origin
+	51,  // 72: swarmnet.v1.Event.changes:type_name -> swarmnet.v1.FieldChange
+	85,  // 73: swarmnet.v1.Event.sandbox:type_name -> swarmnet.v1.Sandbox
+	6,   // 74: swarmnet.v1.Control.GetCluster:input_type -> swarmnet.v1.GetClusterRequest
+	7,   // 75: swarmnet.v1.Control.UpdateCluster:input_type -> swarmnet.v1.UpdateClusterRequest
+	8,   // 76: swarmnet.v1.Control.CreateJoinToken:input_type -> swarmnet.v1.CreateJoinTokenRequest
+	10,  // 77: swarmnet.v1.Control.ListJoinTokens:input_type -> swarmnet.v1.ListJoinTokensRequest
+	0,   // 78: swarmnet.v1.Control.RemoveJoinToken:input_type -> swarmnet.v1.ObjectRef
+	13,  // 79: swarmnet.v1.Control.GetJoinToken:input_type -> swarmnet.v1.GetJoinTokenRequest
+	15,  // 80: swarmnet.v1.Control.ListNodes:input_type -> swarmnet.v1.ListNodesRequest
+	0,   // 81: swarmnet.v1.Control.GetNode:input_type -> swarmnet.v1.ObjectRef
+	18,  // 82: swarmnet.v1.Control.UpdateNode:input_type -> swarmnet.v1.UpdateNodeRequest
+	0,   // 83: swarmnet.v1.Control.ConfirmNode:input_type -> swarmnet.v1.ObjectRef
+	19,  // 84: swarmnet.v1.Control.RemoveNode:input_type -> swarmnet.v1.RemoveNodeRequest
+	0,   // 85: swarmnet.v1.Control.PreviewDrain:input_type -> swarmnet.v1.ObjectRef
+	0,   // 86: swarmnet.v1.Control.DiffNode:input_type -> swarmnet.v1.ObjectRef
+	21,  // 87: swarmnet.v1.Control.CreateNetwork:input_type -> swarmnet.v1.CreateNetworkRequest
+	22,  // 88: swarmnet.v1.Control.ListNetworks:input_type -> swarmnet.v1.ListNetworksRequest
+	0,   // 89: swarmnet.v1.Control.GetNetwork:input_type -> swarmnet.v1.ObjectRef
+	25,  // 90: swarmnet.v1.Control.UpdateNetwork:input_type -> swarmnet.v1.UpdateNetworkRequest
+	0,   // 91: swarmnet.v1.Control.RemoveNetwork:input_type -> swarmnet.v1.ObjectRef
+	33,  // 92: swarmnet.v1.Control.CreateService:input_type -> swarmnet.v1.CreateServiceRequest
+	34,  // 93: swarmnet.v1.Control.UpdateService:input_type -> swarmnet.v1.UpdateServiceRequest
+	35,  // 94: swarmnet.v1.Control.TakePorts:input_type -> swarmnet.v1.TakePortsRequest
+	1,   // 95: swarmnet.v1.Control.ReleaseSlot:input_type -> swarmnet.v1.ReleaseSlotRequest
+	86,  // 96: swarmnet.v1.Control.ListHolds:input_type -> swarmnet.v1.ListHoldsRequest
+	87,  // 97: swarmnet.v1.Control.ListClusterVolumes:input_type -> swarmnet.v1.ListClusterVolumesRequest
+	88,  // 98: swarmnet.v1.Control.ForgetVolume:input_type -> swarmnet.v1.ForgetVolumeRequest
+	89,  // 99: swarmnet.v1.Control.ActivateVolume:input_type -> swarmnet.v1.ActivateVolumeRequest
+	90,  // 100: swarmnet.v1.Control.PlanBinds:input_type -> swarmnet.v1.PlanBindsRequest
+	91,  // 101: swarmnet.v1.Control.FindPaths:input_type -> swarmnet.v1.FindPathsRequest
+	2,   // 102: swarmnet.v1.Control.RebalanceServices:input_type -> swarmnet.v1.RebalanceServicesRequest
+	0,   // 103: swarmnet.v1.Control.RollbackService:input_type -> swarmnet.v1.ObjectRef
+	36,  // 104: swarmnet.v1.Control.ListServices:input_type -> swarmnet.v1.ListServicesRequest
+	0,   // 105: swarmnet.v1.Control.GetService:input_type -> swarmnet.v1.ObjectRef
+	38,  // 106: swarmnet.v1.Control.WaitService:input_type -> swarmnet.v1.WaitServiceRequest
+	0,   // 107: swarmnet.v1.Control.RemoveService:input_type -> swarmnet.v1.ObjectRef
+	27,  // 108: swarmnet.v1.Control.CreateFloatingAddress:input_type -> swarmnet.v1.CreateFloatingAddressRequest
+	28,  // 109: swarmnet.v1.Control.ListFloatingAddresses:input_type -> swarmnet.v1.ListFloatingAddressesRequest
+	0,   // 110: swarmnet.v1.Control.GetFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	30,  // 111: swarmnet.v1.Control.UpdateFloatingAddress:input_type -> swarmnet.v1.UpdateFloatingAddressRequest
+	31,  // 112: swarmnet.v1.Control.MoveFloatingAddress:input_type -> swarmnet.v1.MoveFloatingAddressRequest
+	0,   // 113: swarmnet.v1.Control.RemoveFloatingAddress:input_type -> swarmnet.v1.ObjectRef
+	76,  // 114: swarmnet.v1.Control.PutSecret:input_type -> swarmnet.v1.PutSecretRequest
+	92,  // 115: swarmnet.v1.Control.ListSecrets:input_type -> swarmnet.v1.ListSecretsRequest
+	93,  // 116: swarmnet.v1.Control.GetSecret:input_type -> swarmnet.v1.GetSecretRequest
+	94,  // 117: swarmnet.v1.Control.RemoveSecret:input_type -> swarmnet.v1.RemoveSecretRequest
+	77,  // 118: swarmnet.v1.Control.SetServiceLogin:input_type -> swarmnet.v1.SetServiceLoginRequest
+	40,  // 119: swarmnet.v1.Control.CheckChanges:input_type -> swarmnet.v1.CheckChangesRequest
+	43,  // 120: swarmnet.v1.Control.ServiceLogs:input_type -> swarmnet.v1.ServiceLogsRequest
+	45,  // 121: swarmnet.v1.Control.ListTasks:input_type -> swarmnet.v1.ListTasksRequest
+	47,  // 122: swarmnet.v1.Control.ListEndpoints:input_type -> swarmnet.v1.ListEndpointsRequest
+	49,  // 123: swarmnet.v1.Control.Events:input_type -> swarmnet.v1.EventsRequest
+	83,  // 124: swarmnet.v1.Control.GetCluster:output_type -> swarmnet.v1.Cluster
+	83,  // 125: swarmnet.v1.Control.UpdateCluster:output_type -> swarmnet.v1.Cluster
+	9,   // 126: swarmnet.v1.Control.CreateJoinToken:output_type -> swarmnet.v1.CreateJoinTokenResponse
+	11,  // 127: swarmnet.v1.Control.ListJoinTokens:output_type -> swarmnet.v1.ListJoinTokensResponse
+	12,  // 128: swarmnet.v1.Control.RemoveJoinToken:output_type -> swarmnet.v1.RemoveJoinTokenResponse
+	14,  // 129: swarmnet.v1.Control.GetJoinToken:output_type -> swarmnet.v1.GetJoinTokenResponse
+	17,  // 130: swarmnet.v1.Control.ListNodes:output_type -> swarmnet.v1.ListNodesResponse
+	62,  // 131: swarmnet.v1.Control.GetNode:output_type -> swarmnet.v1.Node
+	62,  // 132: swarmnet.v1.Control.UpdateNode:output_type -> swarmnet.v1.Node
+	62,  // 133: swarmnet.v1.Control.ConfirmNode:output_type -> swarmnet.v1.Node
+	20,  // 134: swarmnet.v1.Control.RemoveNode:output_type -> swarmnet.v1.RemoveNodeResponse
+	4,   // 135: swarmnet.v1.Control.PreviewDrain:output_type -> swarmnet.v1.PreviewDrainResponse
+	95,  // 136: swarmnet.v1.Control.DiffNode:output_type -> swarmnet.v1.NodeDiff
+	66,  // 137: swarmnet.v1.Control.CreateNetwork:output_type -> swarmnet.v1.Network
+	23,  // 138: swarmnet.v1.Control.ListNetworks:output_type -> swarmnet.v1.ListNetworksResponse
+	66,  // 139: swarmnet.v1.Control.GetNetwork:output_type -> swarmnet.v1.Network
+	66,  // 140: swarmnet.v1.Control.UpdateNetwork:output_type -> swarmnet.v1.Network
+	26,  // 141: swarmnet.v1.Control.RemoveNetwork:output_type -> swarmnet.v1.RemoveNetworkResponse
+	53,  // 142: swarmnet.v1.Control.CreateService:output_type -> swarmnet.v1.Service
+	53,  // 143: swarmnet.v1.Control.UpdateService:output_type -> swarmnet.v1.Service
+	53,  // 144: swarmnet.v1.Control.TakePorts:output_type -> swarmnet.v1.Service
+	53,  // 145: swarmnet.v1.Control.ReleaseSlot:output_type -> swarmnet.v1.Service
+	96,  // 146: swarmnet.v1.Control.ListHolds:output_type -> swarmnet.v1.ListHoldsResponse
+	97,  // 147: swarmnet.v1.Control.ListClusterVolumes:output_type -> swarmnet.v1.ListClusterVolumesResponse
+	98,  // 148: swarmnet.v1.Control.ForgetVolume:output_type -> swarmnet.v1.ForgetVolumeResponse
+	99,  // 149: swarmnet.v1.Control.ActivateVolume:output_type -> swarmnet.v1.ActivateVolumeResponse
+	100, // 150: swarmnet.v1.Control.PlanBinds:output_type -> swarmnet.v1.PlanBindsResponse
+	101, // 151: swarmnet.v1.Control.FindPaths:output_type -> swarmnet.v1.FindPathsResponse
+	3,   // 152: swarmnet.v1.Control.RebalanceServices:output_type -> swarmnet.v1.RebalanceServicesResponse
+	53,  // 153: swarmnet.v1.Control.RollbackService:output_type -> swarmnet.v1.Service
+	37,  // 154: swarmnet.v1.Control.ListServices:output_type -> swarmnet.v1.ListServicesResponse
+	53,  // 155: swarmnet.v1.Control.GetService:output_type -> swarmnet.v1.Service
+	53,  // 156: swarmnet.v1.Control.WaitService:output_type -> swarmnet.v1.Service
+	39,  // 157: swarmnet.v1.Control.RemoveService:output_type -> swarmnet.v1.RemoveServiceResponse
+	70,  // 158: swarmnet.v1.Control.CreateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	29,  // 159: swarmnet.v1.Control.ListFloatingAddresses:output_type -> swarmnet.v1.ListFloatingAddressesResponse
+	70,  // 160: swarmnet.v1.Control.GetFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 161: swarmnet.v1.Control.UpdateFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	70,  // 162: swarmnet.v1.Control.MoveFloatingAddress:output_type -> swarmnet.v1.FloatingAddress
+	32,  // 163: swarmnet.v1.Control.RemoveFloatingAddress:output_type -> swarmnet.v1.RemoveFloatingAddressResponse
+	102, // 164: swarmnet.v1.Control.PutSecret:output_type -> swarmnet.v1.PutSecretResponse
+	103, // 165: swarmnet.v1.Control.ListSecrets:output_type -> swarmnet.v1.ListSecretsResponse
+	104, // 166: swarmnet.v1.Control.GetSecret:output_type -> swarmnet.v1.Secret
+	105, // 167: swarmnet.v1.Control.RemoveSecret:output_type -> swarmnet.v1.RemoveSecretResponse
+	106, // 168: swarmnet.v1.Control.SetServiceLogin:output_type -> swarmnet.v1.SetServiceLoginResponse
+	41,  // 169: swarmnet.v1.Control.CheckChanges:output_type -> swarmnet.v1.CheckChangesResponse
+	44,  // 170: swarmnet.v1.Control.ServiceLogs:output_type -> swarmnet.v1.ServiceLogLine
+	46,  // 171: swarmnet.v1.Control.ListTasks:output_type -> swarmnet.v1.ListTasksResponse
+	48,  // 172: swarmnet.v1.Control.ListEndpoints:output_type -> swarmnet.v1.ListEndpointsResponse
+	50,  // 173: swarmnet.v1.Control.Events:output_type -> swarmnet.v1.Event
+	124, // [124:174] is the sub-list for method output_type
+	74,  // [74:124] is the sub-list for method input_type
+	74,  // [74:74] is the sub-list for extension type_name
+	74,  // [74:74] is the sub-list for extension extendee
+	0,   // [0:74] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_control_proto_init() }
@@ -4438,6 +4451,7 @@ func file_swarmnet_v1_control_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_binds_proto_init()
+	file_swarmnet_v1_level_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_volumes_proto_init()
