@@ -164,7 +164,8 @@ func TestContainersHaveTheSameFiltersInBothClients(t *testing.T) {
 	}
 	d.sh("n1", dockerAPI+filterWorld)
 	shortIDs := strings.NewReplacer(
-		"$NODE", d.sh("n1", "swarmnet node ls -q --filter name=n1"), "$IMAGE", d.sh("n1", "swarmnet images -q localhost/app:1"))
+		"$NODE", d.sh("n1", "swarmnet node ls -q --filter name=n1"),
+		"$IMAGE", d.sh("n1", "swarmnet images -q localhost/app:1"))
 	for command, cases := range listFilters {
 		for _, c := range cases {
 			c.filters = shortIDs.Replace(c.filters)
@@ -185,7 +186,8 @@ func (d dockerNode) comparePrunes() {
 		create, prune, list string
 		more                []filterCase
 	}{
-		{"create --label p $@ --name $name --network none localhost/other:1", "container prune", "ps -a --format {{.Names}}", byAge},
+		{"create --label p $@ --name $name --network none localhost/other:1",
+			"container prune", "ps -a --format {{.Names}}", byAge},
 		{"network create --label p $@ $name", "network prune", "network ls --format {{.Name}}", byAge},
 		{"volume create --label p $@ $name", "volume prune -a", "volume ls -q", nil},
 	} {
@@ -195,7 +197,8 @@ func (d dockerNode) comparePrunes() {
 				"$C "+kind.prune+" -f $FILTERS >/dev/null; $C "+kind.list+" --filter label=p")
 		}
 	}
-	archive := imageArchive(d.t, "localhost/p:1", labimage.New(map[string]any{"Labels": map[string]string{"p": "1"}}, busyboxLayer(d.t)))
+	config := map[string]any{"Labels": map[string]string{"p": "1"}}
+	archive := imageArchive(d.t, "localhost/p:1", labimage.New(config, busyboxLayer(d.t)))
 	for _, c := range []filterCase{
 		{filters: "label=p=2", want: "localhost/p"},
 		{filters: "label=p 'label!=p=1'", want: "localhost/p"},

@@ -31,13 +31,14 @@ func NeedsServices(args filter.Args) bool {
 
 // Filters returns the filters of tasks.
 func (f TaskFacts) Filters() filter.Table[ListedTask] {
+	states := strings.Fields("ready running draining shutdown remove complete accepted")
 	return filter.Table[ListedTask]{
 		"id":            filter.Prefix(func(t ListedTask) model.TaskID { return t.ID }),
 		"name":          filter.Prefix(func(t ListedTask) string { return t.Name() }),
 		"node":          filter.Parsed(f.Node, func(t ListedTask, id model.NodeID) bool { return t.Node == id }),
 		"service":       filter.Parsed(f.Service, func(t ListedTask, id model.ServiceID) bool { return t.In() == id }),
 		"label":         filter.Label(ListedTask.labels),
-		"desired-state": filter.Choice(strings.Fields("ready running draining shutdown remove complete accepted"), f.isDesired),
+		"desired-state": filter.Choice(states, f.isDesired),
 		"runtime":       runtimeKey[ListedTask](),
 	}
 }

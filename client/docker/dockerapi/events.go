@@ -85,7 +85,8 @@ func (c *call) eventSources(args filter.Args) ([]eventSource, error) {
 	node := nodeEvents{c, nodeAPI{pb.NewLocalClient(conn), pb.NewImagesClient(conn)}, map[string]*followed{}}
 	sources := []eventSource{{local, node.translate}}
 	admits := func(key string, values ...string) bool {
-		return !args.Has(key) || slices.ContainsFunc(args[key], func(v string) bool { return slices.Contains(values, strings.ToLower(v)) })
+		isAmong := func(v string) bool { return slices.Contains(values, strings.ToLower(v)) }
+		return !args.Has(key) || slices.ContainsFunc(args[key], isAmong)
 	}
 	if !admits("scope", "swarm") || !admits("type", clusterKinds()...) {
 		return sources, nil

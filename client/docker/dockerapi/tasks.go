@@ -100,7 +100,9 @@ func (c *call) taskFilters(control pb.ControlClient, services serviceMap, named 
 		},
 	}.Filters()
 	// Docker's client uses this key to follow a rollout.
-	table["_up-to-date"] = filter.Text(func(t ops.ListedTask, v string) bool { return v != "true" || upToDate(t.Task, t.Of) })
+	table["_up-to-date"] = filter.Text(func(t ops.ListedTask, v string) bool {
+		return v != "true" || upToDate(t.Task, t.Of)
+	})
 	return table
 }
 

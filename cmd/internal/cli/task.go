@@ -156,8 +156,10 @@ func (a *app) tasksCmd(use, short string, query func(ctx context.Context, args [
 			}
 			return t.row(noTrunc)
 		},
-		notes:   func(tasks []taskInfo) []string { return a.addFaults(cmd.Context(), taskNotes(tasks), listed.services) },
-		filters: filter.Via(facts.Filters(), func(t taskInfo) ops.ListedTask { return ops.ListedTask{Task: t.Task, Of: t.service} }),
+		notes: func(tasks []taskInfo) []string { return a.addFaults(cmd.Context(), taskNotes(tasks), listed.services) },
+		filters: filter.Via(facts.Filters(), func(t taskInfo) ops.ListedTask {
+			return ops.ListedTask{Task: t.Task, Of: t.service}
+		}),
 	})
 	cmd.Flags().BoolVar(&noResolve, "no-resolve", false, "show the ids of services and nodes, not their names")
 	inner := cmd.RunE
