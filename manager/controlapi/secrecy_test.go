@@ -10,11 +10,12 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// TestObjectsOfEventsHaveNoWholeSecret also shows that they keep secret values, which only the role read-only lacks.
+// TestObjectsOfEventsHaveNoWholeSecret also shows that they keep variables and arguments, which only the role
+// read-only lacks.
 func TestObjectsOfEventsHaveNoWholeSecret(t *testing.T) {
 	for _, c := range secrettest.Cases((&pb.Event{}).ProtoReflect().Descriptor()) {
 		setObject(c.Message.(*pb.Event), state.New()) // the event has no kind, so its object stays
-		if secrettest.Shows(fmt.Sprint(c.Message)) != (c.Secrecy == pb.Secrecy_SECRECY_VALUES) {
+		if secrettest.Shows(fmt.Sprint(c.Message)) != (c.Secrecy != pb.Secrecy_SECRECY_WHOLE) {
 			t.Errorf("%s: the event is %v", c.Path, c.Message)
 		}
 	}

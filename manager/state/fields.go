@@ -119,8 +119,15 @@ func (d *fieldDiff) compareField(path string, a, b reflect.Value, i int) {
 	case secrecy == pb.Secrecy_SECRECY_VALUES:
 		d.compareMaps(path, envByName(x), envByName(y), func(string) string { return model.Hidden })
 	case !reflect.DeepEqual(x.Interface(), y.Interface()):
-		d.add(path, model.Hidden, model.Hidden)
+		d.add(path, hiddenUnlessAbsent(x), hiddenUnlessAbsent(y))
 	}
+}
+
+func hiddenUnlessAbsent(v reflect.Value) string {
+	if v.IsZero() {
+		return ""
+	}
+	return model.Hidden
 }
 
 // compare adds the differences between two values. It descends into maps of strings and structs of settings.

@@ -18,12 +18,14 @@ func TestEventsHaveOldAndNewValues(t *testing.T) {
 	after.Spec = model.ServiceSpec{Labels: map[string]string{"new": "", "same": "y"},
 		Task: model.TaskSpec{
 			Env: []string{"B=3", "A=1"}, Container: &model.Container{Args: []string{"-c", "a b"}},
-			Mounts: []model.Mount{{Type: model.MountBind, Source: "/", Target: "/host"}},
+			Mounts:    []model.Mount{{Type: model.MountBind, Source: "/", Target: "/host"}},
+			Placement: model.Placement{Constraints: []string{"a==b", "c == d"}},
 		}, Update: model.UpdateConfig{Delay: time.Second}}
 	want := []FieldChange{
 		{"Labels[gone]", "x", ""}, {"Labels[new]", "", `""`}, {"Replicas", "1", "0"},
-		{"Task.Container.Args", "", `[-c "a b"]`}, {"Task.Env[B]", "(hidden)", "(hidden)"},
-		{"Task.Mounts", "", "[{Type=bind Source=/ Target=/host}]"}, {"Update.Delay", "0s", "1s"},
+		{"Task.Container.Args", "", "(hidden)"}, {"Task.Env[B]", "(hidden)", "(hidden)"},
+		{"Task.Mounts", "", "[{Type=bind Source=/ Target=/host}]"},
+		{"Task.Placement.Constraints", "", `[a==b "c == d"]`}, {"Update.Delay", "0s", "1s"},
 	}
 	got := Change{Before: before, After: after}.changedFields()
 	slices.SortFunc(got, func(a, b FieldChange) int { return strings.Compare(a.Field, b.Field) })

@@ -78,10 +78,10 @@ func (p *Plan) forShow(s model.ServiceSpec) model.ServiceSpec {
 	return s
 }
 
-// hidden returns the fields of a spec as the read-only role sees them.
+// hidden returns the fields of a spec without the values of variables and other secrets. Arguments stay.
 func hidden(s model.ServiceSpec) map[string]setting {
 	m := wire.ServiceSpecToProto(s)
-	secrecy.Hide(m)
+	secrecy.HideValues(m)
 	s, _ = wire.ServiceSpecFromProto(m) // after an error, more is hidden
 	return flatten(s)
 }

@@ -125,7 +125,7 @@ this directory as --cert-path, and --host HOST:PORT, swarmnet administers the cl
 machine.
 
 The roles:
-  - read-only lists and inspects. It sees no logs and no values of environment variables.
+  - read-only lists and inspects. It sees no logs, arguments or values of environment variables.
   - operator also changes services and networks. A service can run any program as root on any node.
   - admin also manages nodes, the cluster's settings, tokens, keys, backups and certificates.
 

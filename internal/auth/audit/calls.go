@@ -96,7 +96,7 @@ const maxText = 512
 // other field may have a secret, too.
 func summarise(m protoreflect.Message, out map[string]string) {
 	for f, v := range m.Range {
-		if secrecy.Marked(f) {
+		if secrecy.Marked(f) && !secrecy.HasArguments(f) { // the log must tell what was run
 			continue
 		}
 		switch name := string(f.Name()); name {

@@ -32,7 +32,7 @@ func Error(text string, t model.TaskSpec) string {
 	}
 	for _, command := range commands {
 		if len(command) > 0 {
-			text = shorten(text, command[0], firstWord(command[0]))
+			text = shorten(text, command[0], Program(command[0]))
 		}
 	}
 	return text
@@ -43,9 +43,9 @@ func Query(target string) string {
 	return cutAt(target, strings.IndexAny(target, "?;"))
 }
 
-// firstWord returns a program up to the first character that is unusual in a path. The rest is probably the arguments
+// Program returns a program up to the first character that is unusual in a path. The rest is probably the arguments
 // of a command that was quoted as one word, the value of a variable, or a URL.
-func firstWord(program string) string {
+func Program(program string) string {
 	endsPath := func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/._-+~", r)
 	}

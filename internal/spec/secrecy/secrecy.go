@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/swarmnet/swarmnet/internal/spec/redact"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -19,35 +20,62 @@ func Of(f protoreflect.FieldDescriptor) pb.Secrecy {
 // Marked reports whether a field or a part of it is secret.
 func Marked(f protoreflect.FieldDescriptor) bool { return Of(f) != pb.Secrecy_SECRECY_UNSPECIFIED }
 
+// HasArguments reports whether the secret of a field is the arguments of a command.
+func HasArguments(f protoreflect.FieldDescriptor) bool { return Of(f) >= pb.Secrecy_SECRECY_ARGUMENTS }
+
 // Hide hides all secrets in m and in the messages within it.
-func Hide(m proto.Message) { hide(m.ProtoReflect(), true) }
+func Hide(m proto.Message) { hide(m.ProtoReflect(), pb.Secrecy_SECRECY_COMMAND) }
 
-// HideWhole is like Hide, but keeps the fields of which only the values are secret.
-func HideWhole(m proto.Message) { hide(m.ProtoReflect(), false) }
+// HideValues is like Hide, but keeps the arguments of commands.
+func HideValues(m proto.Message) { hide(m.ProtoReflect(), pb.Secrecy_SECRECY_VALUES) }
 
-func hide(m protoreflect.Message, values bool) {
+// HideWhole is like Hide, but keeps arguments and the values of variables.
+func HideWhole(m proto.Message) { hide(m.ProtoReflect(), pb.Secrecy_SECRECY_WHOLE) }
+
+// hide hides the secrets of all kinds up to last.
+func hide(m protoreflect.Message, last pb.Secrecy) {
 	for f, v := range m.Range {
 		switch s := Of(f); {
+		case s > last:
 		case s == pb.Secrecy_SECRECY_WHOLE:
 			m.Clear(f)
-		case s == pb.Secrecy_SECRECY_VALUES && values:
+		case s == pb.Secrecy_SECRECY_COMMAND && !f.IsList():
+			m.Set(f, protoreflect.ValueOfString(redact.Query(v.String())))
+		case s != pb.Secrecy_SECRECY_UNSPECIFIED:
 			hidden := m.NewField(f) // the old list may share its memory with the state
-			for i := range v.List().Len() {
-				key, _, _ := strings.Cut(v.List().Get(i).String(), "=")
-				hidden.List().Append(protoreflect.ValueOfString(key + "=" + model.Hidden))
+			for _, word := range publicWords(s, v.List()) {
+				hidden.List().Append(protoreflect.ValueOfString(word))
 			}
 			m.Set(f, hidden)
 		case f.Message() == nil, f.IsMap() && f.MapValue().Message() == nil:
 		case f.IsMap():
 			for _, e := range v.Map().Range {
-				hide(e.Message(), values)
+				hide(e.Message(), last)
 			}
 		case f.IsList():
 			for i := range v.List().Len() {
-				hide(v.List().Get(i).Message(), values)
+				hide(v.List().Get(i).Message(), last)
 			}
 		default:
-			hide(v.Message(), values)
+			hide(v.Message(), last)
 		}
 	}
+}
+
+// publicWords returns the words that replace a list with a secret. The list is not empty.
+func publicWords(s pb.Secrecy, list protoreflect.List) (words []string) {
+	switch s {
+	case pb.Secrecy_SECRECY_VALUES:
+		for i := range list.Len() {
+			key, _, _ := strings.Cut(list.Get(i).String(), "=")
+			words = append(words, key+"="+model.Hidden)
+		}
+		return words
+	case pb.Secrecy_SECRECY_COMMAND:
+		words = []string{redact.Program(list.Get(0).String())}
+		if list.Len() == 1 {
+			return words
+		}
+	}
+	return append(words, model.Hidden)
 }

@@ -12,7 +12,7 @@ import (
 )
 
 func TestFieldsWithTheNameOfASecretAreMarked(t *testing.T) {
-	secret := regexp.MustCompile(`[._](env|keys?|tokens?|secret|secret_hash|password)$`)
+	secret := regexp.MustCompile(`[._](env|keys?|tokens?|secret|secret_hash|password|command|entrypoint|args)$`)
 	// These are positions in a list, public keys, ids, and the names of claims, rows, images and variables.
 	public := regexp.MustCompile(`(page_token|pub_key|Command\.remove_token|(Claim|SandboxRequest|GossipChange)\.key|` +
 		`ImageKeys\.keys|SecretRef\.env|unset_env)$`)

@@ -79,11 +79,16 @@ func newCase(path []protoreflect.FieldDescriptor) Case {
 	switch {
 	case c.Secrecy == pb.Secrecy_SECRECY_VALUES:
 		v = protoreflect.ValueOfString("KEY=" + secret)
+	case c.Secrecy == pb.Secrecy_SECRECY_COMMAND:
+		v = protoreflect.ValueOfString("/program?" + secret) // a URL, or a command that was quoted as one word
 	case last.Kind() == protoreflect.BytesKind:
 		v = protoreflect.ValueOfBytes([]byte(secret))
 	}
 	if last.IsList() {
 		m.Mutable(last).List().Append(v)
+		if c.Secrecy == pb.Secrecy_SECRECY_COMMAND {
+			m.Mutable(last).List().Append(protoreflect.ValueOfString(secret))
+		}
 	} else {
 		m.Set(last, v)
 	}

@@ -147,6 +147,10 @@ const (
 	Secrecy_SECRECY_WHOLE Secrecy = 1
 	// The values in a list of KEY=VALUE.
 	Secrecy_SECRECY_VALUES Secrecy = 2
+	// A list of arguments. The audit log records those of a call.
+	Secrecy_SECRECY_ARGUMENTS Secrecy = 3
+	// Like SECRECY_ARGUMENTS, but the program at the beginning of the list is not secret. Of a URL, the path is not.
+	Secrecy_SECRECY_COMMAND Secrecy = 4
 )
 
 // Enum value maps for Secrecy.
@@ -155,11 +159,15 @@ var (
 		0: "SECRECY_UNSPECIFIED",
 		1: "SECRECY_WHOLE",
 		2: "SECRECY_VALUES",
+		3: "SECRECY_ARGUMENTS",
+		4: "SECRECY_COMMAND",
 	}
 	Secrecy_value = map[string]int32{
 		"SECRECY_UNSPECIFIED": 0,
 		"SECRECY_WHOLE":       1,
 		"SECRECY_VALUES":      2,
+		"SECRECY_ARGUMENTS":   3,
+		"SECRECY_COMMAND":     4,
 	}
 )
 
@@ -252,11 +260,13 @@ const file_swarmnet_v1_auth_proto_rawDesc = "" +
 	"\x16ADMIN_ROLE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14ADMIN_ROLE_READ_ONLY\x10\x01\x12\x17\n" +
 	"\x13ADMIN_ROLE_OPERATOR\x10\x02\x12\x14\n" +
-	"\x10ADMIN_ROLE_ADMIN\x10\x03*I\n" +
+	"\x10ADMIN_ROLE_ADMIN\x10\x03*u\n" +
 	"\aSecrecy\x12\x17\n" +
 	"\x13SECRECY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSECRECY_WHOLE\x10\x01\x12\x12\n" +
-	"\x0eSECRECY_VALUES\x10\x02:K\n" +
+	"\x0eSECRECY_VALUES\x10\x02\x12\x15\n" +
+	"\x11SECRECY_ARGUMENTS\x10\x03\x12\x13\n" +
+	"\x0fSECRECY_COMMAND\x10\x04:K\n" +
 	"\x05allow\x12\x1e.google.protobuf.MethodOptions\x18ц\x03 \x03(\x0e2\x13.swarmnet.v1.CallerR\x05allow:W\n" +
 	"\n" +
 	"least_role\x12\x1e.google.protobuf.MethodOptions\x18چ\x03 \x01(\x0e2\x16.swarmnet.v1.AdminRoleR\tleastRole:O\n" +

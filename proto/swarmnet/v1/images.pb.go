@@ -1902,13 +1902,13 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\acreated\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\acreated\x12\x1e\n" +
 	"\acommand\x18\x02 \x01(\tB\x04ص\x18\x01R\acommand\x12\x18\n" +
 	"\acomment\x18\x03 \x01(\tR\acomment\x12\x12\n" +
-	"\x04size\x18\x04 \x01(\x03R\x04size\"\xda\x03\n" +
+	"\x04size\x18\x04 \x01(\x03R\x04size\"\xe6\x03\n" +
 	"\vImageConfig\x12\x16\n" +
-	"\x03env\x18\x01 \x03(\tB\x04ص\x18\x02R\x03env\x12\x1e\n" +
+	"\x03env\x18\x01 \x03(\tB\x04ص\x18\x02R\x03env\x12$\n" +
 	"\n" +
-	"entrypoint\x18\x02 \x03(\tR\n" +
-	"entrypoint\x12\x12\n" +
-	"\x04args\x18\x03 \x03(\tR\x04args\x12\x12\n" +
+	"entrypoint\x18\x02 \x03(\tB\x04ص\x18\x04R\n" +
+	"entrypoint\x12\x18\n" +
+	"\x04args\x18\x03 \x03(\tB\x04ص\x18\x03R\x04args\x12\x12\n" +
 	"\x04user\x18\x04 \x01(\tR\x04user\x12\x10\n" +
 	"\x03dir\x18\x05 \x01(\tR\x03dir\x12<\n" +
 	"\x06labels\x18\x06 \x03(\v2$.swarmnet.v1.ImageConfig.LabelsEntryR\x06labels\x12\x18\n" +
@@ -1923,9 +1923,9 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\vhealthcheck\x18\r \x01(\v2\x1d.swarmnet.v1.ImageHealthcheckR\vhealthcheck\x1a9\n" +
 	"\vLabelsEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xac\x02\n" +
-	"\x10ImageHealthcheck\x12\x12\n" +
-	"\x04test\x18\x01 \x03(\tR\x04test\x125\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xb2\x02\n" +
+	"\x10ImageHealthcheck\x12\x18\n" +
+	"\x04test\x18\x01 \x03(\tB\x04ص\x18\x04R\x04test\x125\n" +
 	"\binterval\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\binterval\x123\n" +
 	"\atimeout\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x18\n" +
 	"\aretries\x18\x04 \x01(\rR\aretries\x12<\n" +

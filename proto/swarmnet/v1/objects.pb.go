@@ -10268,17 +10268,17 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tcondition\x18\x01 \x01(\x0e2\x1d.swarmnet.v1.RestartConditionR\tcondition\x12/\n" +
 	"\x05delay\x18\x02 \x01(\v2\x19.google.protobuf.DurationR\x05delay\x12!\n" +
 	"\fmax_attempts\x18\x03 \x01(\rR\vmaxAttempts\x121\n" +
-	"\x06window\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06window\"\xe6\x03\n" +
-	"\vHealthCheck\x12\x18\n" +
-	"\acommand\x18\x01 \x03(\tR\acommand\x12\x19\n" +
+	"\x06window\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06window\"\xf0\x03\n" +
+	"\vHealthCheck\x12\x1e\n" +
+	"\acommand\x18\x01 \x03(\tB\x04ص\x18\x04R\acommand\x12\x19\n" +
 	"\btcp_port\x18\x02 \x01(\rR\atcpPort\x125\n" +
 	"\binterval\x18\x03 \x01(\v2\x19.google.protobuf.DurationR\binterval\x123\n" +
 	"\atimeout\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\atimeout\x12\x18\n" +
 	"\aretries\x18\x05 \x01(\rR\aretries\x12<\n" +
 	"\fstart_period\x18\x06 \x01(\v2\x19.google.protobuf.DurationR\vstartPeriod\x12)\n" +
 	"\vreport_only\x18\a \x01(\bB\b\x90\xb5\x18\x03\xa0\xb5\x18\x01R\n" +
-	"reportOnly\x12!\n" +
-	"\thttp_path\x18\b \x01(\tB\x04\x90\xb5\x18\x03R\bhttpPath\x12J\n" +
+	"reportOnly\x12%\n" +
+	"\thttp_path\x18\b \x01(\tB\b\x90\xb5\x18\x03ص\x18\x04R\bhttpPath\x12J\n" +
 	"\x0estart_interval\x18\t \x01(\v2\x19.google.protobuf.DurationB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\rstartInterval\x12D\n" +
 	"\bdefaults\x18\n" +
 	" \x01(\v2\x1a.swarmnet.v1.CheckDefaultsB\f\x90\xb5\x18\x05\x98\xb5\x18\x01\xa0\xb5\x18\x01R\bdefaults\"\x95\x01\n" +
@@ -10298,14 +10298,14 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\fmax_per_node\x18\x02 \x01(\rR\n" +
 	"maxPerNode\x12 \n" +
 	"\x06spread\x18\x03 \x03(\tB\b\x90\xb5\x18\x03\xa0\xb5\x18\x01R\x06spread\x12&\n" +
-	"\tplatforms\x18\x04 \x03(\tB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tplatforms\"\xe0\x04\n" +
+	"\tplatforms\x18\x04 \x03(\tB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tplatforms\"\xec\x04\n" +
 	"\tContainer\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
-	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x12\x1e\n" +
+	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x12$\n" +
 	"\n" +
-	"entrypoint\x18\x03 \x03(\tR\n" +
-	"entrypoint\x12\x12\n" +
-	"\x04args\x18\x04 \x03(\tR\x04args\x12\x1b\n" +
+	"entrypoint\x18\x03 \x03(\tB\x04ص\x18\x04R\n" +
+	"entrypoint\x12\x18\n" +
+	"\x04args\x18\x04 \x03(\tB\x04ص\x18\x03R\x04args\x12\x1b\n" +
 	"\tread_only\x18\x05 \x01(\bR\breadOnly\x12\x12\n" +
 	"\x04init\x18\x06 \x01(\bR\x04init\x12\x1c\n" +
 	"\x06groups\x18\a \x03(\tB\x04\x90\xb5\x18\x04R\x06groups\x123\n" +
@@ -10354,9 +10354,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\x03env\x18\x05 \x01(\tR\x03env\x12\x10\n" +
 	"\x03uid\x18\x06 \x01(\rR\x03uid\x12\x10\n" +
 	"\x03gid\x18\a \x01(\rR\x03gid\x12\x12\n" +
-	"\x04mode\x18\b \x01(\rR\x04mode\"\x90\v\n" +
-	"\bTaskSpec\x12\x18\n" +
-	"\acommand\x18\x01 \x03(\tR\acommand\x12\x16\n" +
+	"\x04mode\x18\b \x01(\rR\x04mode\"\x96\v\n" +
+	"\bTaskSpec\x12\x1e\n" +
+	"\acommand\x18\x01 \x03(\tB\x04ص\x18\x04R\acommand\x12\x16\n" +
 	"\x03env\x18\x02 \x03(\tB\x04ص\x18\x02R\x03env\x12\x10\n" +
 	"\x03dir\x18\x03 \x01(\tR\x03dir\x12\x1a\n" +
 	"\bhostname\x18\x04 \x01(\tR\bhostname\x129\n" +
