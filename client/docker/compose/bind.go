@@ -1,13 +1,12 @@
 package compose
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"io"
 	"os"
 	"runtime"
 	"strings"
 
+	"github.com/swarmnet/swarmnet/internal/spec/secrets"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -45,10 +44,8 @@ func (b Bind) AsContent(service model.ServiceSpec) (s Secret, ref model.SecretRe
 	if err != nil || !b.ReadOnly || !info.Mode().IsRegular() {
 		return s, ref, false
 	}
-	// The name does not depend on the source, because each client may have the files in another directory.
-	sum := sha256.Sum256([]byte(service.Name + b.Target))
 	ref = model.SecretRef{
-		Kind: model.KindConfig, Name: fmt.Sprintf("%.50s-%x", service.Name, sum[:6]), Target: b.Target, Mode: 0o444,
+		Kind: model.KindConfig, Name: secrets.SentFileName(service.Name, b.Target), Target: b.Target, Mode: 0o444,
 	}
 	mode := info.Mode()
 	if runtime.GOOS == "windows" {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/spec/secrecy"
+	"github.com/swarmnet/swarmnet/internal/spec/secrets"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -101,6 +102,13 @@ func (g Guard) release(ctx context.Context, p ca.Peer, method string, answer any
 		secrecy.Hide(m)
 	case method != pb.Control_GetSecret_FullMethodName: // its answer has the content of a config, never of a secret
 		secrecy.HideWhole(m)
+	case isSentFile(m): // nobody has chosen to make it a config, and it may be a key
+		secrecy.HideWhole(m)
 	}
 	return nil
+}
+
+func isSentFile(m proto.Message) bool {
+	config, _ := m.(*pb.Secret)
+	return secrets.IsSentFile(config.GetName(), config.GetLabels())
 }
