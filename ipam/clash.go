@@ -98,6 +98,11 @@ func (c Clash) String() string {
 		"containers there cannot reach hosts in %s", c.Subnet, c.Network, c.Route, nodes, more, c.Both())
 }
 
+// Note describes the overlap, and names the command that shows its Cure.
+func (c Clash) Note() string {
+	return fmt.Sprintf("%s; `swarmnet network inspect %s` says what to do", c, c.Network)
+}
+
 func (c Clash) names() string {
 	if more := len(c.Nodes) - mostNamed; more > 0 {
 		return fmt.Sprintf("%s and %d more", strings.Join(c.Nodes[:mostNamed], ", "), more)

@@ -174,6 +174,9 @@ type ServiceStatus struct {
 	Problems []ServiceProblem
 	// Warnings are about the service's volumes. Only the answer to a change has them.
 	Warnings []string `json:",omitempty"`
+	// Notes name settings that may not do what the user expects. Only the answer to the change that has caused a note
+	// has it.
+	Notes []string `json:",omitempty"`
 }
 
 // JobFailed begins the reason of a ServiceProblem if all tasks of a job have ended for good, and some have failed.

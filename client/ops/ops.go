@@ -23,9 +23,10 @@ type Client struct {
 	Logins func(ctx context.Context, registry string) (model.Login, error)
 	// Retrying gets a line when a request has failed and will be repeated. It may be nil, or be called concurrently.
 	Retrying func(line string)
-	// Companions and MoreMayFollow are those of pb.CreateServiceRequest.
+	// Companions, MoreMayFollow and InDeploy are those of pb.CreateServiceRequest.
 	Companions    []*pb.ServiceSpec
 	MoreMayFollow bool
+	InDeploy      bool
 	// GeneratesName lets CreateService choose the name of the service.
 	GeneratesName bool
 	// OpensPorts is that of pb.UpdateServiceRequest, for a command that names each port that it changes.

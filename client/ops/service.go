@@ -111,6 +111,7 @@ func (c Client) CreateService(ctx context.Context, spec *model.ServiceSpec,
 		}
 		req := &pb.CreateServiceRequest{
 			Spec: wire.ServiceSpecToProto(*spec), Login: login, Companions: c.Companions, MoreMayFollow: c.MoreMayFollow,
+			InDeploy: c.InDeploy,
 		}
 		// Busy managers may store the service after their timeout. With the same request id, a repeat returns it.
 		named := wire.WithRequestID(ctx)
@@ -174,6 +175,7 @@ func (c Client) RollBackService(ctx context.Context, ref string) (Change, error)
 		return Change{Service: restored}, nil
 	}
 	retried.Status.Warnings = restored.GetStatus().GetWarnings() // they name what the rollback has kept
+	retried.Status.Notes = restored.GetStatus().GetNotes()
 	return retried, nil
 }
 
@@ -212,7 +214,7 @@ func (c Client) editServiceOnce(ctx context.Context, ref string, change func(*Se
 	spec := wire.ServiceSpecToProto(s.Spec)
 	mask := wire.ChangedFields(was, spec)
 	m, err := control.UpdateService(ctx, &pb.UpdateServiceRequest{Ref: string(s.ID), Spec: spec,
-		Version: s.Meta.Updated, UpdateMask: mask, OpensPorts: c.OpensPorts})
+		Version: s.Meta.Updated, UpdateMask: mask, OpensPorts: c.OpensPorts, InDeploy: c.InDeploy})
 	if err != nil {
 		return Change{}, err
 	}

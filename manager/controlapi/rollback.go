@@ -40,6 +40,9 @@ func (s *Server) RollbackService(ctx context.Context, req *pb.ObjectRef) (*pb.Se
 		return nil, err
 	}
 	restored := serviceNow(v, svc)
+	if now, ok := v.Service(svc.ID); ok {
+		restored.Status.Notes = noteFinder{v: v}.ofChange(now.Spec, &svc.Spec)
+	}
 	restored.Status.Warnings = append(restored.Status.Warnings, warnings...)
 	return restored, nil
 }

@@ -44,7 +44,9 @@ func (s *Server) TakePorts(ctx context.Context, req *pb.TakePortsRequest) (*pb.S
 	if err != nil || s.onlyChecks {
 		return nil, err
 	}
-	return serviceNow(v, svc), nil
+	m := serviceNow(v, svc)
+	m.Status.Notes = noteFinder{v: v}.ofChange(next, &svc.Spec)
+	return m, nil
 }
 
 // checkReachable refuses a service without a task to which the routing mesh could lead now. next is its spec with the

@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
@@ -49,6 +50,7 @@ func (c *call) readSpec(s ops.Service) (spec model.ServiceSpec, warnings []strin
 		return spec, nil, invalid("%v", refusal)
 	}
 	warnings = append(warnings, protections.Notes(kept, protections.ByCommand)...)
+	c.ops.InDeploy = isDeploy(req)
 	c.ops.Logins = func(_ context.Context, host string) (model.Login, error) { return c.login(host) }
 	if err := c.checkImage(spec.Task, old, isDeploy(req)); err != nil {
 		return spec, nil, err
@@ -138,8 +140,13 @@ func (c *call) createService() error {
 	if err != nil {
 		return err
 	}
-	warnings = append(warnings, s.GetStatus().GetWarnings()...)
+	warnings = append(warnings, remarks(s)...)
 	return c.reply(http.StatusCreated, swarm.ServiceCreateResponse{ID: s.GetId(), Warnings: withSocket(warnings, s)})
+}
+
+// remarks returns the warnings and notes of the managers, because Docker's answers have one list for both.
+func remarks(changed *pb.Service) []string {
+	return slices.Concat(changed.GetStatus().GetNotes(), changed.GetStatus().GetWarnings())
 }
 
 // withSocket adds the note on a bind of Docker's socket, if a stored service has one.
@@ -184,7 +191,7 @@ func (c *call) updateService() error {
 	if !sameMounts || next.DockerSocketChoice() != s.Spec.DockerSocketChoice() {
 		warnings = withSocket(warnings, changed.Service)
 	}
-	warnings = append(warnings, changed.GetStatus().GetWarnings()...)
+	warnings = append(warnings, remarks(changed.Service)...)
 	return c.reply(http.StatusOK, swarm.ServiceUpdateResponse{Warnings: warnings})
 }
 
@@ -197,7 +204,7 @@ func (c *call) rollBack(s ops.Service) error {
 	if err != nil {
 		return err
 	}
-	return c.reply(http.StatusOK, swarm.ServiceUpdateResponse{Warnings: restored.GetStatus().GetWarnings()})
+	return c.reply(http.StatusOK, swarm.ServiceUpdateResponse{Warnings: remarks(restored)})
 }
 
 func (c *call) removeService() error {

@@ -218,6 +218,9 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 	for _, warning := range changed.GetStatus().GetWarnings() {
 		d.Warn(warning)
 	}
+	for _, note := range changed.GetStatus().GetNotes() {
+		d.Note(note)
+	}
 	d.stored[s].happen(true)
 	if d.awaited[s] { // the others need not wait for the verification
 		if _, err := d.await(ctx, s, changed, 0); err != nil {
@@ -247,7 +250,7 @@ func (d *deployment) store(ctx context.Context, s *service) (ops.Change, error) 
 		d.Begin(change)
 	}
 	client := d.client
-	client.Companions = d.companions.of(s)
+	client.Companions, client.InDeploy = d.companions.of(s), true
 	return s.store(ctx, client)
 }
 

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -10,7 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/model"
-	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/overlay/policy"
 )
 
 // policyRow is one source of a service's policy, or one destination of its egress policy.
@@ -51,24 +50,21 @@ Docker has no such command.`,
 }
 
 func policyRows(all []serviceInfo) (rows []policyRow) {
-	named := map[model.Source]model.Service{}
+	named := map[model.Source]*model.ServiceSpec{}
 	for _, s := range all {
-		named[model.ServiceSource(s.Spec.Name)] = s.Service
+		named[model.ServiceSource(s.Spec.Name)] = &s.Spec
 	}
 	for _, s := range all {
-		shared := func(n model.NetworkAttachment) bool { return s.On(n.Network) }
 		for _, text := range s.Spec.AllowFrom {
 			source, err := model.ParseSource(text)
 			r := policyRow{Service: s.Spec.Name, Source: source.String(), Kind: "service"}
-			switch client, exists := named[source]; {
+			switch {
 			case err != nil:
 				r.Source, r.Kind = text, "unknown"
 			case source.Range.IsValid():
 				r.Kind = "range"
-			case !exists:
-				r.Note = "does not exist yet"
-			case client.ID != s.ID && !slices.ContainsFunc(client.Spec.Networks, shared):
-				r.Note = "shares no network with " + s.Spec.Name
+			default:
+				r.Note = policy.WhyUnused(s.Spec, named[source])
 			}
 			rows = append(rows, r)
 		}
@@ -85,29 +81,6 @@ func egressRows(all []serviceInfo) (rows []policyRow) {
 		}
 	}
 	return rows
-}
-
-// notePolicy prints notes about the parts of a service's policy that may be mistakes.
-func (a *app) notePolicy(ctx context.Context, m *pb.ServiceSpec) {
-	if len(m.GetAllowFrom()) == 0 {
-		return
-	}
-	all, err := a.ops().Services(ctx, &pb.Selector{Names: append([]string{m.GetName()}, m.GetAllowFrom()...)})
-	if err != nil {
-		return // the change itself has succeeded
-	}
-	rows := slices.DeleteFunc(policyRows(all), func(r policyRow) bool { return r.Service != m.GetName() })
-	for _, r := range rows {
-		if r.Note != "" {
-			fmt.Fprintf(a.stderr, "note: the policy allows service %s, which %s\n", r.Source, r.Note)
-		}
-	}
-	if len(rows) == 1 && strings.EqualFold(rows[0].Source, m.GetName()) {
-		fmt.Fprintf(a.stderr, "note: %s accepts only its own tasks; --allow-all removes the policy\n", m.GetName())
-	}
-	if len(m.GetPorts()) > 0 && !slices.ContainsFunc(rows, func(r policyRow) bool { return r.Kind == "range" }) {
-		fmt.Fprintln(a.stderr, "note: the published ports accept no client, because the policy has no address range")
-	}
 }
 
 // completeAllowed completes the sources in the policy of the service in args, or in all policies.

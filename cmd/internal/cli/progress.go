@@ -49,6 +49,9 @@ func (w *waitFlags) add(cmd *cobra.Command) {
 func (a *app) wait(ctx context.Context, w waitFlags, changed ops.Change) error {
 	a.warn(changed.GetStatus().GetWarnings())
 	if !w.quiet {
+		for _, note := range changed.GetStatus().GetNotes() {
+			a.note(note)
+		}
 		defer a.noteFullNetworks(ctx, changed)
 	}
 	if w.detach {

@@ -70,11 +70,6 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 			if client.GeneratesName && !w.quiet {
 				fmt.Fprintln(a.stderr, "the service is named", spec.Name)
 			}
-			a.noteServiceNetworks(cmd.Context(), spec)
-			if !w.quiet {
-				a.notePolicy(cmd.Context(), m.GetSpec())
-			}
-			a.noteBalancing(cmd.Context(), m.GetSpec())
 			a.noteDockerSocket(m.GetSpec(), "")
 			return a.wait(cmd.Context(), w, ops.Change{Service: m})
 		}}
@@ -290,16 +285,6 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 		fmt.Fprintln(a.stdout, args[0])
 		if f.Changed("image", "force") {
 			a.noteImage(m.GetSpec(), pin, w.quiet)
-		}
-		moved := f.Changed("publish-add", "network-add", "network-rm")
-		if spec, err := wire.ServiceSpecFromProto(m.GetSpec()); err == nil && moved && !w.quiet {
-			a.noteServiceNetworks(cmd.Context(), spec)
-		}
-		if (moved || f.Changed("allow-from", "allow-from-add", "allow-from-rm")) && !w.quiet {
-			a.notePolicy(cmd.Context(), m.GetSpec())
-		}
-		if moved || f.Changed("balance") {
-			a.noteBalancing(cmd.Context(), m.GetSpec())
 		}
 		a.noteDockerSocket(m.GetSpec(), socketNote)
 		return a.wait(cmd.Context(), w, m)

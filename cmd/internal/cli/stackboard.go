@@ -64,14 +64,13 @@ func (b *board) update(change func()) {
 }
 
 func (b *board) line(text string) { b.update(func() { fmt.Fprintln(b.out, printable(text)) }) }
-func (b *board) note(text string) {
-	b.update(func() { fmt.Fprintln(b.errs, "note:", printable(text)) })
-}
+func (b *board) note(text string) { b.remark("note: " + text) }
+func (b *board) warn(text string) { b.remark("warning: " + text) }
 
-// warn prints a warning once. The managers return one that concerns several services for each of them.
-func (b *board) warn(text string) {
-	if b.warnings.isFirst(text) {
-		b.update(func() { fmt.Fprintln(b.errs, "warning:", printable(text)) })
+// remark prints a line once. The managers return one that concerns several services for each of them.
+func (b *board) remark(line string) {
+	if b.warnings.isFirst(line) {
+		b.update(func() { fmt.Fprintln(b.errs, printable(line)) })
 	}
 }
 

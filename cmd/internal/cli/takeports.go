@@ -23,9 +23,6 @@ func (a *app) takePorts(ctx context.Context, service string, values []string, w 
 		return err
 	}
 	fmt.Fprintln(a.stdout, service)
-	if !w.quiet {
-		a.notePolicy(ctx, taken.GetSpec())
-	}
 	if !w.detach {
 		err = a.ops().AwaitPorts(ctx, taken, a.note)
 	}

@@ -2000,6 +2000,9 @@ type CreateServiceRequest struct {
 	Companions []*ServiceSpec `protobuf:"bytes,3,rep,name=companions,proto3" json:"companions,omitempty"`
 	// More services of its stack may follow, which the client cannot name. New volumes wait a moment for them.
 	MoreMayFollow bool `protobuf:"varint,4,opt,name=more_may_follow,json=moreMayFollow,proto3" json:"more_may_follow,omitempty"`
+	// The call is a part of a deploy. The notes of the answer then leave out the other services of the stack, because
+	// these may be stored later.
+	InDeploy      bool `protobuf:"varint,5,opt,name=in_deploy,json=inDeploy,proto3" json:"in_deploy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2062,6 +2065,13 @@ func (x *CreateServiceRequest) GetMoreMayFollow() bool {
 	return false
 }
 
+func (x *CreateServiceRequest) GetInDeploy() bool {
+	if x != nil {
+		return x.InDeploy
+	}
+	return false
+}
+
 type UpdateServiceRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Reference to the service.
@@ -2075,7 +2085,9 @@ type UpdateServiceRequest struct {
 	// removes the stored value if the mask has exactly that path.
 	UpdateMask *fieldmaskpb.FieldMask `protobuf:"bytes,4,opt,name=update_mask,json=updateMask,proto3" json:"update_mask,omitempty"`
 	// Lets a port without an address replace one that has an address. Otherwise it keeps that address, with a warning.
-	OpensPorts    bool `protobuf:"varint,5,opt,name=opens_ports,json=opensPorts,proto3" json:"opens_ports,omitempty"`
+	OpensPorts bool `protobuf:"varint,5,opt,name=opens_ports,json=opensPorts,proto3" json:"opens_ports,omitempty"`
+	// As in CreateServiceRequest.
+	InDeploy      bool `protobuf:"varint,6,opt,name=in_deploy,json=inDeploy,proto3" json:"in_deploy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2141,6 +2153,13 @@ func (x *UpdateServiceRequest) GetUpdateMask() *fieldmaskpb.FieldMask {
 func (x *UpdateServiceRequest) GetOpensPorts() bool {
 	if x != nil {
 		return x.OpensPorts
+	}
+	return false
+}
+
+func (x *UpdateServiceRequest) GetInDeploy() bool {
+	if x != nil {
+		return x.InDeploy
 	}
 	return false
 }
@@ -3937,14 +3956,15 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\x1aMoveFloatingAddressRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12\x12\n" +
 	"\x04node\x18\x02 \x01(\tR\x04node\"\x1f\n" +
-	"\x1dRemoveFloatingAddressResponse\"\xd8\x01\n" +
+	"\x1dRemoveFloatingAddressResponse\"\xf5\x01\n" +
 	"\x14CreateServiceRequest\x12,\n" +
 	"\x04spec\x18\x01 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x120\n" +
 	"\x05login\x18\x02 \x01(\v2\x1a.swarmnet.v1.RegistryLoginR\x05login\x128\n" +
 	"\n" +
 	"companions\x18\x03 \x03(\v2\x18.swarmnet.v1.ServiceSpecR\n" +
 	"companions\x12&\n" +
-	"\x0fmore_may_follow\x18\x04 \x01(\bR\rmoreMayFollow\"\xce\x01\n" +
+	"\x0fmore_may_follow\x18\x04 \x01(\bR\rmoreMayFollow\x12\x1b\n" +
+	"\tin_deploy\x18\x05 \x01(\bR\binDeploy\"\xeb\x01\n" +
 	"\x14UpdateServiceRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12,\n" +
 	"\x04spec\x18\x02 \x01(\v2\x18.swarmnet.v1.ServiceSpecR\x04spec\x12\x18\n" +
@@ -3952,7 +3972,8 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vupdate_mask\x18\x04 \x01(\v2\x1a.google.protobuf.FieldMaskR\n" +
 	"updateMask\x12\x1f\n" +
 	"\vopens_ports\x18\x05 \x01(\bR\n" +
-	"opensPorts\"k\n" +
+	"opensPorts\x12\x1b\n" +
+	"\tin_deploy\x18\x06 \x01(\bR\binDeploy\"k\n" +
 	"\x10TakePortsRequest\x12\x10\n" +
 	"\x03ref\x18\x01 \x01(\tR\x03ref\x12+\n" +
 	"\x05ports\x18\x02 \x03(\v2\x15.swarmnet.v1.PortSpecR\x05ports\x12\x18\n" +

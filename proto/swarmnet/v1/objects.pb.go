@@ -4210,7 +4210,10 @@ type ServiceStatus struct {
 	// Number of slots whose task was meant to end, and did so with status 0. A job has converged when all slots have.
 	Completed uint32 `protobuf:"varint,8,opt,name=completed,proto3" json:"completed,omitempty"`
 	// Warnings about the service's volumes. Only the answer to a change has them.
-	Warnings      []string `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	Warnings []string `protobuf:"bytes,9,rep,name=warnings,proto3" json:"warnings,omitempty"`
+	// Settings that may not do what the user expects, such as a policy that admits no client of a published port. Only the
+	// answer to the change that has caused a note has it.
+	Notes         []string `protobuf:"bytes,10,rep,name=notes,proto3" json:"notes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -4304,6 +4307,13 @@ func (x *ServiceStatus) GetCompleted() uint32 {
 func (x *ServiceStatus) GetWarnings() []string {
 	if x != nil {
 		return x.Warnings
+	}
+	return nil
+}
+
+func (x *ServiceStatus) GetNotes() []string {
+	if x != nil {
+		return x.Notes
 	}
 	return nil
 }
@@ -10243,7 +10253,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\rFinishedSlots\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\rR\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\rR\x04last\x12\x16\n" +
-	"\x06failed\x18\x03 \x01(\bR\x06failed\"\xb6\x02\n" +
+	"\x06failed\x18\x03 \x01(\bR\x06failed\"\xd6\x02\n" +
 	"\rServiceStatus\x12\x1c\n" +
 	"\tconverged\x18\x01 \x01(\bR\tconverged\x12\x18\n" +
 	"\arunning\x18\x02 \x01(\rR\arunning\x12\x18\n" +
@@ -10253,7 +10263,9 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\tanswering\x18\x06 \x01(\rR\tanswering\x127\n" +
 	"\bproblems\x18\a \x03(\v2\x1b.swarmnet.v1.ServiceProblemR\bproblems\x12&\n" +
 	"\tcompleted\x18\b \x01(\rB\b\x90\xb5\x18\x04\x98\xb5\x18\x01R\tcompleted\x12$\n" +
-	"\bwarnings\x18\t \x03(\tB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\bwarnings\"\x8d\x02\n" +
+	"\bwarnings\x18\t \x03(\tB\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\bwarnings\x12\x1e\n" +
+	"\x05notes\x18\n" +
+	" \x03(\tB\b\x90\xb5\x18\f\x98\xb5\x18\x01R\x05notes\"\x8d\x02\n" +
 	"\x0eServiceProblem\x12\x16\n" +
 	"\x06reason\x18\x01 \x01(\tR\x06reason\x12\x16\n" +
 	"\x06failed\x18\x02 \x01(\bR\x06failed\x12\x12\n" +
