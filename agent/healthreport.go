@@ -63,7 +63,8 @@ func (a *Agent) CheckTasks(ctx context.Context, service model.ServiceID) (out []
 			probes.Go(func() {
 				placed := t
 				placed.Spec = t.SpecOn(set.Nodes[set.Self])
-				for _, s := range taskSymptoms(ctx, placed, workload, logs, names()) {
+				symptoms := taskSymptoms(ctx, placed, workload, logs, names())
+				for _, s := range append(symptoms, a.refusedWrites.symptoms(id, time.Now())...) {
 					checked.Strains = append(checked.Strains, // the API's name for symptoms
 						&pb.TaskStrain{Kind: string(s.Kind), Subject: s.Subject, Amount: s.Amount})
 				}

@@ -57,3 +57,6 @@ const (
 
 // ErrorLine is a repeated error in a task's output. The subject is the line, which only readers of logs may get.
 const ErrorLine Kind = "error-line"
+
+// RefusedWrite is a request that a read-only bind of Docker's socket has refused. The subject is its method and route.
+const RefusedWrite Kind = "refused-write"

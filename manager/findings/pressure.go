@@ -68,6 +68,10 @@ func (in Input) pressureFindings(s model.Service, c *pb.CheckedTask) (out []Find
 			if at == pressure.SharedMemory && !mounted {
 				f.Cure = raise("--shm-size", "SIZE")
 			}
+		case pressure.RefusedWrite: // a note, because the tool may only have probed its rights
+			f = o.note("docker-socket", "it binds docker.sock with ro, so its request "+at+" was refused",
+				"if it must make changes, give it full control of the cluster with "+
+					update(s, "--label-add", model.LabelDockerSocket+"="+model.DockerSocketFull))
 		case pressure.ErrorLine:
 			f = o.note("output", "it keeps logging an error", "see "+logs)
 			f.Output = at

@@ -11,6 +11,9 @@ import (
 	"strconv"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -54,6 +57,8 @@ type Options struct {
 	// RefuseUnusedImages fails a load or tag if the name still means another image in the cluster. It is for builders,
 	// which hide warnings. Other clients may be about to load the same image into a manager.
 	RefuseUnusedImages bool
+	// RefusedWrite gets the route of each change that the caller's role does not allow. It may be nil.
+	RefusedWrite func(ctx context.Context, route string)
 }
 
 // Handler returns the handler of the API.
@@ -64,7 +69,12 @@ func Handler(client ops.Client, options Options) http.Handler {
 			c := w.(*call)
 			c.req = req
 			defer func() { c.takeRelayed()() }()
-			c.finish(r.serve(c))
+			err := r.serve(c)
+			isRead := req.Method == http.MethodGet || req.Method == http.MethodHead
+			if options.RefusedWrite != nil && !isRead && status.Code(err) == codes.PermissionDenied {
+				options.RefusedWrite(req.Context(), r.pattern)
+			}
+			c.finish(err)
 		})
 	}
 	attached := new(deliveries)

@@ -21,6 +21,7 @@ import (
 	"github.com/swarmnet/swarmnet/client/docker/dockerapi"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/linux/rawfd"
 	"github.com/swarmnet/swarmnet/internal/rpc/readonly"
 	"github.com/swarmnet/swarmnet/internal/timing/boottime"
 )
@@ -79,7 +80,7 @@ func (d *daemon) serveDockerAPI(ctx context.Context, listeners []dockerListener)
 	apis := newInProcessAPIs(d)
 	defer apis.close()
 	handler := sync.OnceValue(func() http.Handler {
-		options := dockerapi.Options{Host: readHostInfo, OCIRuntime: d.cfg.OCIRuntime}
+		options := dockerapi.Options{Host: readHostInfo, OCIRuntime: d.cfg.OCIRuntime, RefusedWrite: d.noteRefusedWrite}
 		return dockerapi.Handler(ops.Client{Dial: apis.dial}, options)
 	})
 	g, ctx := errgroup.WithContext(ctx)
@@ -92,6 +93,9 @@ func (d *daemon) serveDockerAPI(ctx context.Context, listeners []dockerListener)
 			// Identify the caller once for each connection, at its first request. The TLS handshake has not happened
 			// yet here.
 			ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+				if l.access == ca.SocketObserver {
+					ctx = context.WithValue(ctx, observerKey{}, conn)
+				}
 				return context.WithValue(ctx, callerKey{}, sync.OnceValues(func() (ca.Peer, error) {
 					return d.callerOf(conn, l.access)
 				}))
@@ -115,6 +119,29 @@ func (d *daemon) serveDockerAPI(ctx context.Context, listeners []dockerListener)
 		})
 	}
 	return g.Wait()
+}
+
+// observerKey is the key of the connection in the context of a request through a read-only bind of the socket.
+type observerKey struct{}
+
+// noteRefusedWrite tells the agent that a task has tried to write through such a bind. Otherwise only the task's own log
+// would show that its backups or updates fail.
+func (d *daemon) noteRefusedWrite(ctx context.Context, route string) {
+	conn, ok := ctx.Value(observerKey{}).(*net.UnixConn)
+	if !ok {
+		return
+	}
+	cred, err := rawfd.Peer(conn)
+	if err != nil {
+		return
+	}
+	a, err := d.awaitAgent(ctx)
+	if err != nil {
+		return
+	}
+	if t, ok := a.TaskOf(int(cred.Pid)); ok {
+		a.NoteRefusedWrite(t.ID, route)
+	}
 }
 
 // callerOf returns the holder of a connection's certificate, or the user of a local socket. Whoever may open a local
