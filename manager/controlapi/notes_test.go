@@ -103,7 +103,7 @@ func TestOnlyTheChangeThatCausesANoteGetsIt(t *testing.T) {
 	hasNote(t, m, err, "")
 
 	c.settle()
-	spec.AllowFrom = []string{"10.1.0.0/16"}
+	spec.AllowFrom = []string{"web", "10.1.0.0/16"}
 	m, err = c.updateTo(spec, "allow_from")
 	hasNote(t, m, err, "")
 	m, err = c.api.RollbackService(t.Context(), &pb.ObjectRef{Ref: "web"})
