@@ -94,6 +94,7 @@ var exampleNeeds = map[string]string{
 	"secret update":               "s secret create db-password password.txt",
 	"service create --name agent": "s node update --label-add zone=a n1",
 	"service create --name web":   "s service rm web",
+	"service holds shop_db":       "s service create -d --name shop_db -- swarmnet whoami",
 	"service release pg": "s service create --name pg --mount type=bind,source=/run,target=/mnt -- sleep 1d; " +
 		"s service scale pg=0; await 's service ps -q pg >tasks && absent . tasks'",
 	"service rm":               "s service create -d --name api -- swarmnet whoami",
