@@ -74,7 +74,7 @@ func enableIPv4Forwarding(host *nl.Conn) error {
 	for _, l := range links {
 		settings = append(settings, [2]string{"net/ipv4/conf/" + l.Name + "/forwarding", "1"})
 	}
-	return ignoreAbsent(host.Sysctls(settings)) // a link may have gone
+	return host.Sysctls(settings)
 }
 
 // enableIPv6Forwarding enables IPv6 forwarding on the host. With accept_ra 1, a forwarding host ignores router
@@ -111,7 +111,7 @@ func keepAcceptingRAs(host *nl.Conn, link string) error {
 	if v, err := host.GetSysctl(key); err != nil || v != "1" {
 		return nil // after an error, the link has gone or has no IPv6
 	}
-	return host.Sysctl(key, "2")
+	return ignoreAbsent(host.Sysctl(key, "2"))
 }
 
 // disableForwarding undoes enableForwarding, except for a family that the host routes on purpose by now. record has

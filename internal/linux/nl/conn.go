@@ -88,7 +88,8 @@ func (c *Conn) Sysctls(list [][2]string) error {
 			if errors.Is(err, fs.ErrNotExist) || err == nil && have == s[1] {
 				continue
 			}
-			if err := c.setSysctl("/proc/sys/"+s[0], s[0], s[1]); err != nil {
+			err = c.setSysctl("/proc/sys/"+s[0], s[0], s[1])
+			if err != nil && !errors.Is(err, fs.ErrNotExist) { // its link may have gone meanwhile
 				return err
 			}
 		}
@@ -118,7 +119,7 @@ func (c *Conn) setSysctl(path, key, value string) error {
 	}
 	return c.adding(func() error {
 		if err := c.recordSysctl(key, value); err != nil {
-			return fmt.Errorf("cannot record the former value of %s: %w", path, err)
+			return err
 		}
 		if err := os.WriteFile(path, []byte(value), 0); err != nil {
 			return fmt.Errorf("sysctl %s=%s: %w", strings.ReplaceAll(key, "/", "."), value, err)

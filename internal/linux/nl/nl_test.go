@@ -187,6 +187,28 @@ func TestKernelSysctl(t *testing.T) {
 	}
 }
 
+func TestKernelSysctlsSkipALinkThatGoes(t *testing.T) {
+	c, _, _ := open(t)
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		for range 20 {
+			err = errors.Join(err, c.AddBridge("brief", model.GatewayMAC(6), 1450), c.DelLink("brief"))
+		}
+		done <- err
+	}()
+	const key = "net/ipv4/conf/brief/forwarding"
+	for len(done) == 0 {
+		if err := c.Sysctls([][2]string{{key, "1"}, {key, "0"}}); err != nil {
+			t.Error(err)
+			break
+		}
+	}
+	if err := <-done; err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestKernelAbsentIsDeleted(t *testing.T) {
 	c, br, _ := open(t)
 	if err := errors.Join(c.DelLink("nothing"), c.DelAddr(br, netip.MustParsePrefix("192.0.2.1/24"))); err != nil {

@@ -68,7 +68,11 @@ func (c *Conn) recordSysctl(key, value string) error {
 	default:
 		list[i] = change
 	}
-	return WriteSysctlRecord(c.record, list)
+	if err := WriteSysctlRecord(c.record, list); err != nil {
+		// It is not wrapped, because callers take fs.ErrNotExist for an absent setting.
+		return fmt.Errorf("cannot record the former value of /proc/sys/%s: %v", key, err)
+	}
+	return nil
 }
 
 // WriteSysctlRecord replaces the changes in a file of RecordSysctls.
