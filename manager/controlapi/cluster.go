@@ -53,7 +53,7 @@ func (s *Server) UpdateCluster(ctx context.Context, req *pb.UpdateClusterRequest
 		if err := limits.Cluster(spec).CheckUpdate(limits.Cluster(c.Spec)); err != nil {
 			return edit{}, status.Error(codes.InvalidArgument, err.Error())
 		}
-		spec = protections.KeepCluster(spec, c.Spec, protections.NamedBy(req.GetUpdateMask().GetPaths()))
+		spec = protections.KeepCluster(spec, c.Spec, spelledOut(req))
 		if c.Spec.Encryption.All && !spec.Encryption.All {
 			if err := s.checkPlainText(v); err != nil {
 				return edit{}, err
@@ -110,4 +110,13 @@ func (s *Server) GetJoinToken(ctx context.Context, req *pb.GetJoinTokenRequest) 
 		return nil, wire.ErrorInfo{Field: "rotate"}.Status(codes.NotFound, fmt.Sprintf("the cluster has no join token for a %s: rotate it to make one", role))
 	}
 	return &pb.GetJoinTokenResponse{Token: token}, nil
+}
+
+// spelledOut returns the protections that a request removes on purpose. To clear all settings of encryption is that, too.
+func spelledOut(req *pb.UpdateClusterRequest) protections.Kind {
+	paths := req.GetUpdateMask().GetPaths()
+	if slices.Contains(paths, "encryption") && req.GetSpec().GetEncryption() == nil {
+		return protections.Encryption
+	}
+	return protections.NamedBy(paths)
 }
