@@ -170,7 +170,7 @@ func TestE2ENetworkBecomesInternalUnderTraffic(t *testing.T) {
 	}
 	web = l.do(running + "web")
 
-	mustDeploy("")
+	mustDeploy("internal: false")
 	for _, way := range ways {
 		l.succeeds(l.tryOnce(way, "tcp"))
 	}
