@@ -43,7 +43,7 @@ configs: {old: {content: a}}
 // In shopAfter, ports pass to other services.
 const shopAfter = idle + `services:
   web: {<<: *idle, ports: ["8082:80"], secrets: [pw], environment: [TOKEN=$TOKEN], networks: [default, new]}
-  api: {<<: *idle, ports: ["8080:80"]}
+  api: {<<: *idle, ports: ["8080:80"], x-swarmnet: {allow-from: any}}
   added: {<<: *idle, ports: ["8081:80"], configs: [new], depends_on: [same]}
   same: {<<: *idle, healthcheck: {test: "true"}}
 networks: {new: }
@@ -71,7 +71,10 @@ func (s stacks) life() {
 	s.run(1, "swarmnet stack ps shop", `stack "shop" has no services`)
 
 	s.keeps(1, after, "after.yml:3: services.web.ports: port 8082/tcp is in use by service Shop_gone")
-	s.keeps(0, after+" --prune --dry-run", "keeps its network policy", "update secret Shop_pw", "update service Shop_web",
+	s.file("open.yml", idle+`services: {api: *idle, added: {<<: *idle, ports: ["8081:80"], x-swarmnet: {allow-from: any}}}`)
+	s.keeps(0, "swarmnet stack deploy -c open.yml --dry-run Shop", "Shop_api keeps its network policy", "create service Shop_added")
+	s.keeps(1, "sed 's/, x-swarmnet: {allow-from: any}//' open.yml | swarmnet stack deploy -c - Shop", "which has a network policy")
+	s.keeps(0, after+" --prune --dry-run", "update secret Shop_pw", `AllowFrom: ["Shop_web"] -> (none)`, "update service Shop_web",
 		"Ports[0].Published: 8080 -> 8082", "Task.Container.ShmSizeBytes: 1073741824 -> 0",
 		"Task.Env[TOKEN]: (hidden) -> (hidden)", "Task.Secrets[/run/secrets/pw].Version: ", "remove service Shop_gone",
 		"remove config Shop_old", "remove network Shop_old", "!planted", "!Shop_same", "!.env")

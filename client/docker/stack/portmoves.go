@@ -9,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/portranges"
+	"github.com/swarmnet/swarmnet/internal/spec/protections"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -125,11 +126,11 @@ func (p *Plan) planPortMoves() {
 	}
 }
 
-// checkMovedPolicies refuses to move a port out of a network policy.
+// checkMovedPolicies refuses to move a port out of a network policy, unless the files spell that out.
 func (p *Plan) checkMovedPolicies() {
 	for _, m := range p.moves.list {
 		isRestricted := m.from.Spec.HasPolicy() && (m.giver == nil || m.giver.Spec.HasPolicy())
-		if isRestricted && !m.taker.Spec.HasPolicy() {
+		if isRestricted && !m.taker.Spec.HasPolicy() && m.taker.Spelled&protections.AllowFrom == 0 {
 			p.refuse(m.taker.At("ports"), "port %s comes from service %s, which has a network policy: "+
 				"give this one x-swarmnet.allow-from, too", m.changes()[0].Name, m.from.Spec.Name)
 		}
