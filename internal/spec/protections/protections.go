@@ -183,14 +183,15 @@ func modeOpening(stored model.ServiceSpec) Opening {
 // KeepContainer is KeepService for a container of a Compose project, and those of the same service that it replaces.
 func KeepContainer(service string, next model.SandboxSpec, replaced []model.SandboxSpec) (model.SandboxSpec, []Opening, *Refusal) {
 	object := "service " + service
-	onDefaultBridge := slices.ContainsFunc(next.Networks, func(a model.NetworkAttachment) bool {
-		return a.Network == model.DriverBridge || a.Network == model.PredefinedNetworkID(model.DriverBridge)
-	})
+	namesMode := false // a request has these modes as networks
+	for _, a := range next.Networks {
+		namesMode = namesMode || isPredefined(a, model.DriverBridge) || isPredefined(a, model.DriverNone) || isPredefined(a, model.DriverHost)
+	}
 	var ports []model.PortSpec
 	for _, old := range replaced {
 		ports = append(ports, old.Ports...)
 		hadMode := old.Mode == model.ModeShared || old.Mode == model.ModeNone
-		if hadMode && next.Mode == model.ModeNetworks && !onDefaultBridge {
+		if hadMode && next.Mode == model.ModeNetworks && !namesMode {
 			return next, nil, &Refusal{Opening{NetworkMode, object, "its network_mode", "", "swarmnet compose rm -sf " + service},
 				"get a way out of its own"}
 		}
@@ -201,4 +202,8 @@ func KeepContainer(service string, next model.SandboxSpec, replaced []model.Sand
 		kept[i].Object = object
 	}
 	return next, kept, nil
+}
+
+func isPredefined(a model.NetworkAttachment, name string) bool {
+	return string(a.Network) == name || a.Network == model.PredefinedNetworkID(name)
 }
