@@ -106,7 +106,8 @@ func TestContainersFollowTheirRelativeBinds(t *testing.T) {
 	s.soon(getFromMesh+"get 8000/new/copy", "orders")
 	s.run(0, "for role in operator read-only; do swarmnet cluster admin-cert --role $role -o $role; done")
 	const remote = "swarmnet --host 192.0.2.1:4747 --cert-path /run/shop/"
-	s.run(0, remote+"read-only"+deploy+"--dry-run shop", "nothing would change")
+	s.run(0, remote+"operator"+deploy+"--dry-run shop", "nothing would change")
+	s.run(0, remote+"read-only"+deploy+"--dry-run shop", `Args: ["(hidden)"]`, "!Mounts", "!Placement")
 
 	// No node sees the files of a client in its own mount namespace.
 	site := s.project(t, "site", `services:
