@@ -219,7 +219,11 @@ func (b *Binds) firstAnchors(m model.Mount, writesData bool) (anchors []*model.B
 	}
 	sources := b.sourcesOf(m.Source)
 	filled := filter(sources, func(s *model.BindSource) bool { return s.State == model.BindFilled && s.LeftFor == "" })
-	switch last := lastChosen(sources); {
+	last := lastChosen(sources)
+	if last != nil && last.State == model.BindEmpty { // one replica may have written nothing, unlike another
+		last = cmp.Or(lastChosen(filled), last)
+	}
+	switch {
 	case !writesData:
 		return filled, false
 	case spec.SpreadsVolumes():
