@@ -51,6 +51,9 @@ type fileWorld struct {
 	assignedAt map[model.TaskID]uint64 // a revision
 	stoppedAt  map[model.TaskID]uint64 // the revision in which it was told to stop
 	lastNode   map[string]model.NodeID // by model.SlotID
+	// releasedSlots have been released, and have not started since. waived has the files that their tasks may lack.
+	releasedSlots map[string]bool
+	waived        map[model.TaskID][]*file
 }
 
 const sharedFolder = "/nfs/media"
@@ -62,6 +65,7 @@ func newFileWorld(t *rapid.T) *fileWorld {
 		history: history{t, newCluster(t)}, isLarge: rapid.Bool().Draw(t, "large"),
 		writesLast: map[model.TaskID]bool{}, assignedAt: map[model.TaskID]uint64{}, stoppedAt: map[model.TaskID]uint64{},
 		isReleased: map[model.TaskID]bool{}, lastNode: map[string]model.NodeID{},
+		releasedSlots: map[string]bool{}, waived: map[model.TaskID][]*file{},
 	}
 	w.do("init history=%s", w.pick("history", "0", "5"))
 	for range 3 {
@@ -287,6 +291,7 @@ func (w *fileWorld) release(v model.Service, to model.NodeID) {
 		released := cmd.(state.ReleaseSlot)
 		service := w.c.s.Shared().Service(released.Service)
 		for _, member := range append(w.c.s.Shared().NetworkGroup(service), service) {
+			w.releasedSlots[model.SlotID(member.ID, released.Slot)] = true
 			for t := range w.c.s.TasksBySlot(member.ID, released.Slot) {
 				w.isReleased[t.ID] = !t.Wanted() || t.Node != to
 			}
@@ -313,6 +318,7 @@ func (w *fileWorld) round() bool {
 	for t := range w.c.s.Tasks() {
 		if _, known := w.assignedAt[t.ID]; !known && t.Status.State >= model.TaskAssigned {
 			w.assignedAt[t.ID] = w.c.s.Revision()
+			w.waiveUnreachableFiles(t)
 		}
 		if _, known := w.stoppedAt[t.ID]; !known && !t.Wanted() {
 			w.stoppedAt[t.ID] = w.c.s.Revision()
@@ -335,9 +341,27 @@ func (w *fileWorld) round() bool {
 			w.checkStart(t)
 			w.reportVolumes(t, "writing")
 			w.lastNode[model.SlotID(t.Service, t.Slot)] = t.Node
+			delete(w.releasedSlots, model.SlotID(t.Service, t.Slot))
 		}
 	}
 	return w.c.acks() || acted || planned
+}
+
+// waiveUnreachableFiles records that the task of a released slot waits for no node, whoever has written the files there.
+func (w *fileWorld) waiveUnreachableFiles(t model.Task) {
+	if !w.releasedSlots[model.SlotID(t.Service, t.Slot)] {
+		return
+	}
+	for _, f := range w.files {
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(f.nodes)), w.takesTasks) {
+			w.waived[t.ID] = append(w.waived[t.ID], f)
+		}
+	}
+}
+
+func (w *fileWorld) takesTasks(id model.NodeID) bool {
+	n, _ := w.c.s.Node(id)
+	return n.Status.State == model.NodeReady && n.Spec.Availability == model.AvailabilityActive
 }
 
 func (w *fileWorld) settle() {
@@ -376,6 +400,7 @@ func (w *fileWorld) checkStart(t model.Task) {
 					w.failf("%s starts without its files in %s", t.SlotName(), m.Source)
 				}
 			case lastNode != "" && !f.nodes[lastNode] && !m.ReadOnly: // this writer has never shared the file
+			case slices.Contains(w.waived[t.ID], f):
 			case f.service != t.ServiceName && w.isSharedWith(f, t):
 				name := fmt.Sprint(f.service, ".", f.slot)
 				sees, known := seesAllOf[name]
@@ -383,7 +408,7 @@ func (w *fileWorld) checkStart(t model.Task) {
 			}
 		}
 		seesOne := len(seesAllOf) == 0 || slices.Contains(slices.Collect(maps.Values(seesAllOf)), true)
-		if !hasOwnFiles && !seesOne && !w.isBesideWriter(t, m.Source) && !w.hasOtherData(t) {
+		if !hasOwnFiles && !seesOne && !w.hasFilesOfWriter(t, m.Source) && !w.hasOtherData(t) {
 			w.failf("%s starts without the files of %v in %s", t.SlotName(), slices.Sorted(maps.Keys(seesAllOf)), m.Source)
 		}
 	}
@@ -413,10 +438,10 @@ func (w *fileWorld) isSharedWith(f *file, t model.Task) bool {
 	return isPresent && wasExpected && slices.ContainsFunc(slices.Collect(maps.Keys(f.nodes)), isEligible)
 }
 
-// isBesideWriter reports whether a task's node has files in a folder, and the slot of another service that writes to it.
-// The writers may be on several nodes.
-func (w *fileWorld) isBesideWriter(t model.Task, folder string) bool {
-	isThere := func(sl model.Slot) bool { return sl.Node == t.Node }
+// hasFilesOfWriter reports whether a task's node has files in a folder, and the same ones as the slot of another service
+// that writes to it. The writers may be on several nodes.
+func (w *fileWorld) hasFilesOfWriter(t model.Task, folder string) bool {
+	isThere := func(sl model.Slot) bool { return slices.Equal(w.filesIn(folder, sl.Node), w.filesIn(folder, t.Node)) }
 	for v := range w.c.s.Services() {
 		writes := v.ID != t.Service && binds.WritesTo(v.Spec.Task, folder)
 		if writes && slices.ContainsFunc(slices.Collect(w.c.s.Slots(v.ID)), isThere) {
@@ -468,8 +493,7 @@ func (w *fileWorld) checkSlotsRun() {
 		isUsable := func(name string) bool {
 			n, _ := w.c.s.Node(nodeID(name))
 			excludes := func(o *model.Service) bool { return !o.Spec.Task.Placement.Matcher()(n) }
-			return n.Status.State == model.NodeReady && n.Spec.Availability == model.AvailabilityActive &&
-				!slices.ContainsFunc(group, excludes)
+			return w.takesTasks(n.ID) && !slices.ContainsFunc(group, excludes)
 		}
 		if v.Removing || !slices.ContainsFunc(w.nodes, isUsable) || w.mayBeHeld(v, map[model.ServiceID]bool{}) {
 			continue
