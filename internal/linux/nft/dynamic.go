@@ -37,6 +37,9 @@ func update(set string, fields []field, state ...expr.Any) Part {
 		&expr.Dynset{SrcRegKey: reg32, SetName: set, Operation: unix.NFT_DYNSET_OP_UPDATE, Exprs: state})...)
 }
 
+// CountInRule is `counter`.
+func CountInRule() Part { return part(&expr.Counter{}) }
+
 // JumpChain is `jump CHAIN`, Return `return`.
 func JumpChain(chain string) Part { return part(&expr.Verdict{Kind: expr.VerdictJump, Chain: chain}) }
 func Return() Part                { return part(&expr.Verdict{Kind: expr.VerdictReturn}) }
@@ -76,6 +79,23 @@ func (c *Conn) Counters(family Family, table string, wanted func(set string) boo
 		return nil, 0, fmt.Errorf("cannot read the counters of table %s %s: %w", family, table, err)
 	}
 	return out, handle, nil
+}
+
+// RuleCounter returns the packets that the CountInRule of a chain has counted, and the handle of its rule. Both are 0
+// without such a rule.
+func (c *Conn) RuleCounter(family Family, table, chain string) (packets, handle uint64, err error) {
+	err = c.EachRule(family, table, chain, func(attrs []byte) {
+		nl.EachAttr(nl.Nested(attrs, unix.NFTA_RULE_EXPRESSIONS), func(_ uint16, e []byte) {
+			if str(nl.Nested(e, unix.NFTA_EXPR_NAME)) == "counter" {
+				packets = u64(nl.Nested(e, unix.NFTA_EXPR_DATA, unix.NFTA_COUNTER_PACKETS))
+				handle = u64(nl.Nested(attrs, unix.NFTA_RULE_HANDLE))
+			}
+		})
+	})
+	if err != nil {
+		return 0, 0, fmt.Errorf("cannot read the counter of chain %s in table %s %s: %w", chain, family, table, err)
+	}
+	return packets, handle, nil
 }
 
 func parseCounters(body []byte, set string, now time.Time) (out []Counter) {

@@ -23,8 +23,8 @@ const (
 // recentFor is longer than the longest pause between two SYNs of one attempt, which is 64 s.
 const recentFor = 72 * time.Second
 
-// Names of counting sets. 4 or 6 follows, or _rest for the set without addresses. All but peers and lost are also the
-// names of the chains that fill them.
+// Names of counting sets. 4 or 6 follows, or _rest for the set without addresses. All but peers are also the names
+// of the chains that fill them.
 const (
 	peers     = "seen_peers"
 	clients   = "seen_clients"
@@ -35,13 +35,15 @@ const (
 	syns      = "seen_syns"
 	accepts   = "seen_accepts"
 	resets    = "seen_resets"
-	lost      = "seen_lost"
 	rest      = "_rest"
 )
 
+// lost is the chain that counts the connections without a place in a set.
+const lost = "seen_lost"
+
 var places = map[string]tally.Place{
 	peers: tally.Inbound, clients: tally.Inbound, targets: tally.Outbound, refused: tally.Policy,
-	emptyVIP: tally.EmptyVIP, emptyPort: tally.EmptyPort, lost: tally.Lost,
+	emptyVIP: tally.EmptyVIP, emptyPort: tally.EmptyPort,
 	syns: tally.SentSYN, accepts: tally.GotAccept, resets: tally.GotReset,
 }
 
@@ -92,15 +94,20 @@ func (b builder) count(name string, f family) nft.Part {
 	return nft.Count(set(maxAddresses, f.addr), proto, port, from)
 }
 
+// countLost counts the packets that no set has taken. The counter belongs to a rule, so it exists in advance: in a
+// burst, the kernel can fail to allocate the counter of any new element.
 func (b builder) countLost() nft.Rule {
-	return rule(nft.Count(b.set(lost, uint32(len(protocols)), tally.Window, nft.TypeProto), nft.FieldProto))
+	if !slices.ContainsFunc(b.Chains, func(c nft.Chain) bool { return c.Name == lost }) {
+		b.chain(lost, rule(nft.CountInRule()))
+	}
+	return rule(nft.GotoChain(lost))
 }
 
 // counting adds a chain that counts in the first set with room, behind some first rules:
 //
 //	update @seen_clients4 { meta l4proto . th dport . ip saddr counter } return
 //	update @seen_clients_rest { meta l4proto . th dport counter } return
-//	update @seen_lost { meta l4proto counter }
+//	goto seen_lost
 func (b builder) counting(name string, rules ...nft.Rule) string {
 	for _, f := range families {
 		rules = append(rules, rule(nft.NFProto(f.v6), b.count(name, f), nft.Return()))

@@ -75,7 +75,7 @@ type where struct {
 	peer  string
 }
 
-func (p pair) counted(want map[where]uint64) {
+func (p pair) counts() map[where]uint64 {
 	p.Helper()
 	list, _, err := Read(&nft.Clocks{}, p.task.Path, time.Time{})
 	p.must(err)
@@ -84,7 +84,12 @@ func (p pair) counted(want map[where]uint64) {
 		peer, _ := c.Peer.MarshalText()
 		got[where{c.Place, string(peer)}] += c.Count
 	}
-	if !maps.Equal(got, want) {
+	return got
+}
+
+func (p pair) counted(want map[where]uint64) {
+	p.Helper()
+	if got := p.counts(); !maps.Equal(got, want) {
 		p.Errorf("counted %v, want %v", got, want)
 	}
 }
@@ -119,29 +124,42 @@ func TestKernelEachConnectionCountsOnce(t *testing.T) {
 	}
 }
 
+// In a burst, the kernel may also fail to allocate a counter. So the number of connections that fill a set varies.
 func TestKernelFullSetsKeepTheSumAndTheMembers(t *testing.T) {
 	p := newPair(t, false)
-	p.other.Do(func() (err error) {
-		for port := range maxAddresses + maxPorts + 5 {
-			err = errors.Join(err, knock(fmt.Sprint("[fd00::2]:", 1+port)))
-		}
-		return errors.Join(err, knock("10.0.1.2:80"))
-	})
-	p.counted(map[where]uint64{
-		{tally.Inbound, "fd00::3"}: maxAddresses, {tally.Inbound, ""}: maxPorts, {tally.Lost, ""}: 5,
-		{tally.Inbound, "10.0.1.3"}: 1,
-	})
+	var knocks uint64
+	knockAt := func(host string, ports int) {
+		p.other.Do(func() (err error) {
+			for range ports {
+				knocks++
+				err = errors.Join(err, knock(fmt.Sprint(host, ":", knocks)))
+			}
+			return err
+		})
+	}
+	named6, unnamed, named4 := where{tally.Inbound, "fd00::3"}, where{tally.Inbound, ""}, where{tally.Inbound, "10.0.1.3"}
+	knockAt("[fd00::2]", maxAddresses+maxPorts)
+	for got := p.counts(); got[named6] < maxAddresses || got[unnamed] < maxPorts; got = p.counts() {
+		knockAt("[fd00::2]", 50)
+	}
+	knockAt("[fd00::2]", 5)
+	for p.counts()[named4] == 0 {
+		knockAt("10.0.1.2", 1)
+	}
+	const members = maxAddresses + maxPorts + 1
+	uncounted := where{tally.Lost, ""}
+	p.counted(map[where]uint64{named6: maxAddresses, unnamed: maxPorts, named4: 1, uncounted: knocks - members})
 	for _, c := range []struct {
 		idle time.Duration
 		want int
-	}{{-30 * time.Minute, 0}, {time.Minute, maxAddresses + maxPorts + 2}} {
+	}{{-30 * time.Minute, 0}, {time.Minute, members}} {
 		_, deleted, err := Read(&nft.Clocks{}, p.task.Path, time.Now().Add(c.idle))
 		p.must(err)
 		if len(deleted) != c.want {
 			t.Errorf("idle since %v: %d deleted, want %d", c.idle, len(deleted), c.want)
 		}
 	}
-	p.counted(nil)
+	p.counted(map[where]uint64{uncounted: knocks - members})
 }
 
 // refuse makes the task count and drop UDP.

@@ -2,6 +2,7 @@ package kernel
 
 import (
 	"encoding/binary"
+	"fmt"
 	"net/netip"
 	"strconv"
 	"strings"
@@ -34,6 +35,17 @@ func Read(clocks *nft.Clocks, path string, idle time.Time) (out []tally.Counter,
 			list, handle, err := c.Counters(nft.INet, table, counts)
 			if err != nil {
 				return err
+			}
+			if handle == 0 {
+				continue
+			}
+			packets, ruleHandle, err := c.RuleCounter(nft.INet, table, lost)
+			if err != nil {
+				return err
+			}
+			if packets > 0 { // it has no time of its own, and is never deleted
+				id := fmt.Sprint(handle, lost, ruleHandle)
+				out = append(out, tally.Counter{ID: id, Count: packets, Place: tally.Lost, Last: time.Now()})
 			}
 			var old []nft.Counter
 			var ids []string
