@@ -57,6 +57,25 @@ func (a *Agent) AwaitUsable(ctx context.Context) (err error) {
 	return err
 }
 
+// firstPassTimeout limits AwaitFirstPass.
+const firstPassTimeout = 10 * time.Second
+
+// AwaitFirstPass waits until the agent has tried to apply its networks and published ports, if it is about to. Before
+// that, the host lacks settings although nothing is wrong.
+func (a *Agent) AwaitFirstPass(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, firstPassTimeout)
+	defer cancel()
+	poll(ctx, func() bool {
+		fabric, mesh := a.fabricLoop.Status(), a.meshLoop.Status()
+		if fabric.Wanted != 0 {
+			return fabric.Err != nil || (fabric.Tried != 0 && mesh.Tried != 0)
+		}
+		_, hasAssignments := a.currentAssignments()
+		_, err := a.parts.fabric.UnderlayMTU()
+		return !hasAssignments || err != nil
+	})
+}
+
 // readLocalState returns the node's own networks and sandboxes, which belong to no cluster. due is the time at which
 // they next change by themselves, or zero.
 func (a *Agent) readLocalState() (f local.Fragment, due time.Time) {

@@ -16,6 +16,9 @@ import (
 )
 
 func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.DoctorResponse, error) {
+	if m, a := s.d.memberAndAgent(); m != nil && a != nil { // it may have joined a moment ago
+		a.AwaitFirstPass(ctx)
+	}
 	resp := &pb.DoctorResponse{}
 	ofHost := Doctor(ctx, s.d.cfg, calledByDaemon, s.runningFacts())
 	for _, f := range slices.Concat(ofHost, s.d.daemonFindings()) {
