@@ -227,6 +227,7 @@ func searchesByKeyboard(b *browser) {
 }
 
 func showsFailures(c cluster, b *browser) {
+	c.bash("n1", "swarmnet flows", "db") // makes n2 read its counters, which the flush resets
 	c.damage("n2", "flush-tables", everywhere)
 	b.t.Log("drift is shown after", b.shows("#events", "n2 repaired drift"))
 	c.agree("n2")
