@@ -131,7 +131,8 @@ func (l *Ledger) Step(d Disk, uses map[string]Use, now time.Time) (send []model.
 		default:
 			delete(l.Volumes, name)
 			if known || u.Ended {
-				send = append(send, model.VolumeReport{Name: name, Missing: true, Pristine: e.Pristine})
+				wasNeverCreated := !known && u.Kind >= KindAnonymous // its task has ended before this step, and before its start
+				send = append(send, model.VolumeReport{Name: name, Missing: true, Pristine: e.Pristine || wasNeverCreated})
 			}
 			changed = changed || known
 			continue

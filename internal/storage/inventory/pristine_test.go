@@ -79,6 +79,13 @@ func TestAnonymousVolumeIsPristineUntilItsFirstWrite(t *testing.T) {
 	}
 }
 
+func TestVolumeOfATaskThatNeverStartedIsPristine(t *testing.T) {
+	n, m := start(t, t.TempDir()), anonymous("/data")
+	n.assign(1, m)
+	n.assign(1)
+	n.expectPristine("after a task that came and went between two steps", m.Source, true)
+}
+
 func TestVolumeWithoutDataIsNeverLost(t *testing.T) {
 	for _, c := range []struct {
 		target, file string
