@@ -319,6 +319,7 @@ func (w *fileWorld) round() bool {
 		if _, known := w.assignedAt[t.ID]; !known && t.Status.State >= model.TaskAssigned {
 			w.assignedAt[t.ID] = w.c.s.Revision()
 			w.waiveUnreachableFiles(t)
+			w.giveUpLostPredecessors(t)
 		}
 		if _, known := w.stoppedAt[t.ID]; !known && !t.Wanted() {
 			w.stoppedAt[t.ID] = w.c.s.Revision()
@@ -332,6 +333,10 @@ func (w *fileWorld) round() bool {
 	for t := range w.c.s.Tasks() {
 		if t.Status.State < model.TaskRunning {
 			starting = append(starting, t)
+		}
+		endsUnstarted := t.Status.State >= model.TaskAssigned && t.Status.State < model.TaskRunning && !t.Wanted()
+		if endsUnstarted && w.isReady(t.Node) {
+			w.reportVolumes(t, "")
 		}
 	}
 	acted := w.c.agents()
@@ -357,6 +362,24 @@ func (w *fileWorld) waiveUnreachableFiles(t model.Task) {
 			w.waived[t.ID] = append(w.waived[t.ID], f)
 		}
 	}
+}
+
+// giveUpLostPredecessors records that a slot has failed over with a task, and so have its sidecars. They cannot need
+// what their lost tasks write from now on.
+func (w *fileWorld) giveUpLostPredecessors(t model.Task) {
+	service := w.c.s.Shared().Service(t.Service)
+	for _, member := range append(w.c.s.Shared().NetworkGroup(service), service) {
+		for o := range w.c.s.TasksBySlot(member.ID, t.Slot) {
+			if o.Node != "" && o.Node != t.Node && !w.isReady(o.Node) {
+				w.isReleased[o.ID] = true
+			}
+		}
+	}
+}
+
+func (w *fileWorld) isReady(id model.NodeID) bool {
+	n, _ := w.c.s.Node(id)
+	return n.Status.State == model.NodeReady
 }
 
 func (w *fileWorld) takesTasks(id model.NodeID) bool {
