@@ -51,7 +51,11 @@ func PlanReleases(v *state.State, first state.ReleaseSlot, now time.Time) (plan 
 			return Releases{}, err
 		}
 		if i > 0 {
-			plan.Notes = append(plan.Notes, queue[0].SlotName()+" takes "+t.SlotName()+" along, because they share a folder")
+			shared := "a folder"
+			if v.Shared().NetworkGroup(v.Shared().Service(t.Service)) != nil {
+				shared = "a folder or a network"
+			}
+			plan.Notes = append(plan.Notes, queue[0].SlotName()+" takes "+t.SlotName()+" along, because they share "+shared)
 		}
 		plan.Notes = append(plan.Notes, notes...)
 		if release == nil {

@@ -190,8 +190,8 @@ func (f Finder) isHeldByItself(sl *model.Slot) bool {
 	return slices.ContainsFunc(b.needs, func(n bindNeed) bool { return n.isOwn && n.holder != "" })
 }
 
-// folderSharers returns the other slots on the slot's node that write to the task's data, directly or through each
-// other. They must change nodes together.
+// folderSharers returns the other slots on the slot's node that write to the task's data or share its network namespace,
+// directly or through each other. They must change nodes together. Peers in the group of a volume are left to that.
 func (vt volumeTask) folderSharers() []volumeTask {
 	type search struct{ path, stack string }
 	group, isMember, isDone := []volumeTask{vt}, map[string]bool{vt.slot.ID: true}, map[search]bool{}
@@ -205,6 +205,12 @@ func (vt volumeTask) folderSharers() []volumeTask {
 	}
 	for i := 0; i < len(group) && vt.slot.Node != ""; i++ {
 		member := group[i]
+		for _, peer := range member.peersOutsideGroup() {
+			if peer.slot.Node == vt.slot.Node && !peer.slot.Released && !isMember[peer.slot.ID] {
+				isMember[peer.slot.ID] = true
+				group = append(group, peer)
+			}
+		}
 		for _, m := range dataMounts(member.Spec) {
 			key := search{m.Source, member.service.Spec.Labels[labelStack]}
 			if isDone[key] || !member.followsData() || vt.bindSource(m.Source, vt.slot.Node).Remote {
@@ -229,7 +235,7 @@ func (vt volumeTask) folderSharersLeaving(node model.NodeID) []volumeTask {
 }
 
 // FolderSharers returns the next tasks of the slots that a release must take along, because they write to the same
-// folders as a task.
+// folders as a task, or share its network namespace.
 func (f Finder) FolderSharers(t *model.Task) (tasks []*model.Task) {
 	for _, o := range f.volumeTaskOf(t).folderSharers() {
 		tasks = append(tasks, o.Task)

@@ -19,6 +19,18 @@ func (vt volumeTask) namespacePeers() (peers []volumeTask) {
 	return peers
 }
 
+// peersOutsideGroup returns those namespacePeers that no volume takes along with the task.
+func (vt volumeTask) peersOutsideGroup() []volumeTask {
+	peers := vt.namespacePeers()
+	if peers == nil {
+		return nil
+	}
+	group := vt.otherGroupMembers()
+	return slices.DeleteFunc(peers, func(peer volumeTask) bool {
+		return slices.ContainsFunc(group, func(m volumeTask) bool { return m.slot.ID == peer.slot.ID })
+	})
+}
+
 // withNamespacePeers adds the namespacePeers of some slots that are on node. It leaves out a peer whose data is already
 // on another node: a move or a release from this node does not take that data along.
 func withNamespacePeers(slots []volumeTask, node model.NodeID) []volumeTask {
