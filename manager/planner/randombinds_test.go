@@ -462,13 +462,17 @@ func (w *fileWorld) isSharedWith(f *file, t model.Task) bool {
 }
 
 // hasFilesOfWriter reports whether a task's node has files in a folder, and the same ones as the slot of another service
-// that writes to it. The writers may be on several nodes.
+// that writes to it. The writers may be on several nodes. If no node has reported files there, any of them will do.
 func (w *fileWorld) hasFilesOfWriter(t model.Task, folder string) bool {
 	isThere := func(sl model.Slot) bool { return slices.Equal(w.filesIn(folder, sl.Node), w.filesIn(folder, t.Node)) }
+	hasReportedFiles := func(node string) bool {
+		record, _ := w.c.s.BindSource(folder, nodeID(node))
+		return record.State == model.BindFilled
+	}
 	for v := range w.c.s.Services() {
 		writes := v.ID != t.Service && binds.WritesTo(v.Spec.Task, folder)
 		if writes && slices.ContainsFunc(slices.Collect(w.c.s.Slots(v.ID)), isThere) {
-			return w.filesIn(folder, t.Node) != nil
+			return w.filesIn(folder, t.Node) != nil || !slices.ContainsFunc(w.nodes, hasReportedFiles)
 		}
 	}
 	return false
