@@ -28,8 +28,10 @@ gotest() {
   if [[ ${VERBOSE-} ]]; then go test "${test_flags[@]}" -v "$@"; else go test "${test_flags[@]}" -json "$@" | report; fi
 }
 
+export RAPID_SEED=${SEED:-1} # of the property tests
 new_seeds() {
   export SWARMNET_SEED=${SEED:-$((RANDOM << 15 | RANDOM))}
+  RAPID_SEED=$SWARMNET_SEED
   echo "SEED=$SWARMNET_SEED repeats these seeds"
 }
 
