@@ -360,7 +360,11 @@ func (b *Binds) checkNeed(n bindNeed, node model.NodeID) error {
 }
 
 func (b *Binds) reachesAnchor(n bindNeed, node model.NodeID) bool {
-	hasItsFiles := func(a *model.BindSource) bool { return b.task.hasFilesOf(a, node) }
+	// A node may have several anchors, as for a folder and one within it.
+	hasItsFiles := func(a *model.BindSource) bool {
+		isLacking := func(o *model.BindSource) bool { return o.Node == a.Node && !b.task.hasFilesOf(o, node) }
+		return !isLacking(a) && !slices.ContainsFunc(n.anchors, isLacking)
+	}
 	return n.anchors == nil || slices.ContainsFunc(n.anchors, isOn(node)) || slices.ContainsFunc(n.anchors, hasItsFiles)
 }
 
