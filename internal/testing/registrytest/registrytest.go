@@ -19,6 +19,7 @@ import (
 type Faults struct {
 	Status     int    // of every answer, if it is not 0
 	RetryAfter string // with Status
+	Method     string // with Status: only requests with this method get it
 	NoDigest   bool   // answers lack the header with the digest
 	CutAfter   int    // a connection ends after this many bytes of a blob
 	Silent     bool   // no request gets an answer
@@ -89,7 +90,7 @@ func (r *Registry) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	case f.Silent:
 		<-req.Context().Done()
 		return
-	case f.Status != 0:
+	case f.Status != 0 && (f.Method == "" || f.Method == req.Method):
 		w.Header().Set("Retry-After", f.RetryAfter)
 		w.WriteHeader(f.Status)
 		return
