@@ -72,6 +72,9 @@ func (c cluster) logIn(node, password string) string {
 // localRegistry needs no flag of the daemon, because it is on loopback.
 const localRegistry = "127.0.0.1:5000"
 
+// registryDown asks for a pause that is too long for a lookup, which therefore fails at once.
+var registryDown = registrytest.Faults{Status: http.StatusServiceUnavailable, RetryAfter: "10"}
+
 // serveRegistry returns a registry that answers at localRegistry of some nodes.
 func (c cluster) serveRegistry(nodes ...string) *registrytest.Registry {
 	c.t.Helper()

@@ -47,7 +47,7 @@ func TestContainersOutlastTheirRegistry(t *testing.T) {
 	serves("two")
 
 	// The node has both versions, and must not choose between them.
-	r.Set(registrytest.Faults{Status: http.StatusServiceUnavailable})
+	r.Set(registryDown)
 	p.fails(1, "service update app --image "+image, "503")
 	p.types("n1", "service inspect app --format '{{.Spec.Task.Container.Image}}'", second)
 
@@ -94,7 +94,7 @@ func TestContainersRefuseADeployWhileTheLookupFails(t *testing.T) {
 	p.types("n1", deploy+"s")
 	r.Push("1", release(t, "two", 0))
 
-	for _, faults := range []registrytest.Faults{{Status: http.StatusServiceUnavailable}, {Password: "unknown"}} {
+	for _, faults := range []registrytest.Faults{registryDown, {Password: "unknown"}} {
 		r.Set(faults)
 		for command, fix := range map[string]string{
 			"swarmnet " + deploy + "s":                    "--resolve-image changed",

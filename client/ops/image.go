@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 
+	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 	"github.com/swarmnet/swarmnet/internal/storage/registry"
 	"github.com/swarmnet/swarmnet/model"
@@ -15,6 +16,7 @@ import (
 type Pin struct {
 	Source  string // of its digest, for people
 	Warning string
+	Volumes *pb.VolumeNames // that it declares; nil if the lookup has not told
 }
 
 // IsLoaded reports whether a tag was resolved to an image that no registry has named.
@@ -46,7 +48,7 @@ func (c Client) PinTask(ctx context.Context, task *model.TaskSpec, before string
 	r := &pb.ResolveImageResponse{Digest: ref.Digest}
 	if ref.Digest == "" {
 		r, err = c.ResolveTag(ctx, ref, task.Container.Pull, before)
-		pin = Pin{Source: cmp.Or(r.GetSource(), "resolved by this node"), Warning: r.GetWarning()}
+		pin = Pin{Source: cmp.Or(r.GetSource(), "resolved by this node"), Warning: r.GetWarning(), Volumes: r.GetVolumes()}
 	}
 	ref.Digest = r.GetDigest()
 	if err != nil {
@@ -60,9 +62,9 @@ func (c Client) PinTask(ctx context.Context, task *model.TaskSpec, before string
 }
 
 // resolveImage asks the node's daemon, if there is one.
-func (c Client) resolveImage(ctx context.Context, ref model.ImageRef, pull model.PullPolicy, volumes bool,
+func (c Client) resolveImage(ctx context.Context, ref model.ImageRef, pull model.PullPolicy,
 ) (*pb.ResolveImageResponse, error) {
-	req := &pb.ImageRequest{Image: ref.String(), Pull: wire.PullPolicyToProto(pull), Volumes: volumes}
+	req := &pb.ImageRequest{Image: ref.String(), Pull: wire.PullPolicyToProto(pull), Volumes: true}
 	if login, ok := registry.LoginOf(ctx, ref.Registry); ok {
 		req.Login = wire.LoginToProto(login)
 	}
@@ -75,25 +77,42 @@ func (c Client) resolveImage(ctx context.Context, ref model.ImageRef, pull model
 	return c.resolveRemotely(ctx, req)
 }
 
-// ImageVolumes returns the paths of an image's VOLUME instructions, or nil if the image cannot be read. It asks the
-// nodes first, and then the registry if that is allowed.
-func (c Client) ImageVolumes(ctx context.Context, of *model.Container, askRegistry bool) *pb.VolumeNames {
+// resolveOnManager lets the daemon of the manager in use ask the registry.
+func (c Client) resolveOnManager(ctx context.Context, req *pb.ImageRequest) (*pb.ResolveImageResponse, error) {
+	conn, err := c.Dial(ctx)
+	if err != nil {
+		return nil, err
+	}
+	node, err := relay.Dial(ctx, conn, "self")
+	if err != nil {
+		return nil, err
+	}
+	defer node.Close()
+	return pb.NewImagesClient(node).ResolveImage(ctx, req)
+}
+
+// ImageVolumes returns the paths of the VOLUME instructions of an image for which no Pin has them. It asks the nodes
+// first, and then the registry if that is allowed. It returns nil and no error if there is nobody else to ask.
+func (c Client) ImageVolumes(ctx context.Context, of *model.Container, askRegistry bool) (*pb.VolumeNames, error) {
 	ref, err := model.ParseImage(of.Image)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	if conn, err := c.Dial(ctx); err == nil {
 		found, _ := pb.NewRelayClient(conn).FindImage(ctx, &pb.ObjectRef{Ref: ref.String()})
 		for _, image := range found.GetCopies() {
 			if image.GetVolumes() != nil {
-				return image.GetVolumes()
+				return image.GetVolumes(), nil
 			}
 		}
 	}
 	if !askRegistry {
-		return nil
+		return nil, nil
 	}
-	login, _ := c.Login(ctx, of) // PinTask reports the error
-	r, _ := c.resolveImage(registry.WithLogin(ctx, login), ref, of.Pull, true)
-	return r.GetVolumes()
+	login, err := c.Login(ctx, of)
+	if err != nil {
+		return nil, err
+	}
+	r, err := c.resolveImage(registry.WithLogin(ctx, login), ref, of.Pull)
+	return r.GetVolumes(), err
 }

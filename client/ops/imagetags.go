@@ -54,7 +54,7 @@ func (c Client) ResolveTag(ctx context.Context, ref model.ImageRef, pull model.P
 // does not count, because it may be older than the last push.
 func (c Client) resolvePulled(ctx context.Context, ref model.ImageRef, pull model.PullPolicy,
 ) (*pb.ResolveImageResponse, error) {
-	r, err := c.resolveImage(ctx, ref, pull, false)
+	r, err := c.resolveImage(ctx, ref, pull)
 	if r.GetRegistryError() != "" {
 		return nil, wire.Failed(model.CauseCode(r.GetRegistryCause()), r.GetRegistryError())
 	}
@@ -85,11 +85,11 @@ func (c Client) tagFacts(ctx context.Context, ref model.ImageRef, pull model.Pul
 func (c Client) askRegistry(ctx context.Context, ref model.ImageRef) imagetags.Registry {
 	ctx, cancel := context.WithTimeout(ctx, imagetags.RegistryTimeout)
 	defer cancel()
-	r, err := c.resolveImage(ctx, ref, model.PullAlways, false)
+	r, err := c.resolveImage(ctx, ref, model.PullAlways)
 	if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("image %s: no answer from the registry within %s", ref, imagetags.RegistryTimeout)
 	}
-	return imagetags.Registry{Digest: r.GetDigest(), Platforms: r.GetPlatforms(), Err: err}
+	return imagetags.Registry{Digest: r.GetDigest(), Platforms: r.GetPlatforms(), Volumes: r.GetVolumes(), Err: err}
 }
 
 // reportTag tells the managers the answer of a registry, if that changes their record.

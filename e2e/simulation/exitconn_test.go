@@ -206,6 +206,7 @@ func (v *server) resolveImage(r *request) error {
 	}
 	digest := digestOfPush(v.s.pushes)
 	r.out.(*pb.ResolveImageResponse).Digest = digest
+	r.out.(*pb.ResolveImageResponse).Volumes = &pb.VolumeNames{}
 	for i := range r.from.goals {
 		r.from.goals[i].digest = digest
 	}

@@ -96,10 +96,10 @@ func (c *client) put(ctx context.Context, record *images.Image) error {
 	return err
 }
 
-// ResolveTag returns the digest for a service's image. It asks the registry, unless the policy forbids that or
+// ResolveTag returns the summary of a service's image. It asks the registry, unless the policy forbids that or
 // the image was loaded from an archive. If the registry fails, the node's copy counts, and warning wraps its error.
 func (e *Engine) ResolveTag(ctx context.Context, ref model.ImageRef, p model.PullPolicy,
-) (digest string, warning, err error) {
+) (found registry.Summary, warning, err error) {
 	var local *images.Image
 	if p != model.PullAlways {
 		_ = e.do(ctx, func(c *client) (err error) { // a manager needs no containerd
@@ -107,17 +107,22 @@ func (e *Engine) ResolveTag(ctx context.Context, ref model.ImageRef, p model.Pul
 			return err
 		})
 	}
+	own := ref
+	own.Digest = local.GetTarget().GetDigest()
 	switch {
 	case p == model.PullNever && local == nil:
-		return "", fmt.Errorf("%v: each node uses its own image of that name", registry.About(ref, ErrNotFound)), nil
+		return found, fmt.Errorf("%v: each node uses its own image of that name", registry.About(ref, ErrNotFound)), nil
 	case p == model.PullNever, local.GetLabels()[loadedLabel] != "":
-		return local.GetTarget().GetDigest(), nil, nil
+		return e.Summary(ctx, own), nil, nil
 	}
-	digest, err = e.Registries.Resolve(ctx, ref)
-	if err != nil && local != nil {
-		return local.GetTarget().GetDigest(), fmt.Errorf("%w: the version on this node is used", err), nil
+	found, err = e.Registries.Lookup(ctx, ref, own.Digest)
+	if found.Complete || local == nil {
+		return found, nil, err
 	}
-	return digest, nil, err
+	if err != nil {
+		warning = fmt.Errorf("%w: the version on this node is used", err)
+	}
+	return e.Summary(ctx, own), warning, nil
 }
 
 // stored is an image with its records. That of its tag is the first, if it has one.

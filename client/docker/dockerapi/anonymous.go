@@ -3,6 +3,7 @@ package dockerapi
 import (
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/moby/moby/api/types/mount"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
 	"github.com/swarmnet/swarmnet/client/docker/stack"
+	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -42,18 +44,25 @@ func withHiddenVolumes(next, old model.ServiceSpec) []model.Mount {
 
 // nameVolumes gives a service of `docker stack deploy` the anonymous volumes that `swarmnet stack deploy` would. sent is
 // the request, and old the stored spec or the zero value.
-func (c *call) nameVolumes(spec *model.ServiceSpec, sent swarm.ServiceSpec, old model.ServiceSpec) (warnings []string) {
+func (c *call) nameVolumes(spec *model.ServiceSpec, sent swarm.ServiceSpec, old model.ServiceSpec,
+) (warnings []string, err error) {
 	if spec.Task.Container == nil || spec.Mode.IsJob() {
-		return nil
+		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, imageTimeout)
 	defer cancel()
-	image := c.ops.ImageVolumes(ctx, spec.Task.Container, true)
+	image, err := c.ops.ImageVolumes(ctx, spec.Task.Container, true)
+	// A tag alone is also what --resolve-image never sends.
+	isNewDigest := strings.Contains(spec.Task.Image(), "@") && spec.Task.Image() != old.Task.Image()
+	if err != nil && isNewDigest {
+		return nil, invalid("%s: its VOLUMEs are unknown, so deploy again later, or load the image into a node",
+			ops.Message(err))
+	}
 	listed := slices.DeleteFunc(slices.Clone(spec.Task.Mounts), func(m model.Mount) bool {
 		return m.Anonymous() && !hasMountAt(sent, m.Target)
 	})
 	if old.Name == "" {
-		return stack.NameVolumes(spec, listed, nil, image)
+		return stack.NameVolumes(spec, listed, nil, image), nil
 	}
-	return stack.NameVolumes(spec, listed, &old, image)
+	return stack.NameVolumes(spec, listed, &old, image), nil
 }

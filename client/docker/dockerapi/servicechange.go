@@ -59,7 +59,11 @@ func (c *call) readSpec(s ops.Service) (spec model.ServiceSpec, warnings []strin
 	spec.Task.Mounts = withHiddenVolumes(spec, old)
 	warnings = append(warnings, dockerspec.ResolveSources(&spec, old)...)
 	if isDeploy(req) {
-		warnings = append(warnings, c.nameVolumes(&spec, d, old)...)
+		lines, err := c.nameVolumes(&spec, d, old)
+		if err != nil {
+			return spec, nil, err
+		}
+		warnings = append(warnings, lines...)
 	}
 	spec.DockerForm = dockerspec.Form(req, spec, old)
 	if isDeploy(req) && s.GaveUp() {

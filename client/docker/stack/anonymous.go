@@ -1,41 +1,19 @@
 package stack
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/storage/volumename"
-	"github.com/swarmnet/swarmnet/internal/util/parallel"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 // Anonymous volumes get names, so that they outlive their tasks. Their nodes report whether they have data.
-
-// imageVolumes returns the volumes that each image declares, or nil for one that cannot be read.
-func (p *Plan) imageVolumes(ctx context.Context) map[string]*pb.VolumeNames {
-	containers := map[string]*model.Container{}
-	for _, s := range p.services {
-		containers[s.Spec.Task.Image()] = s.Spec.Task.Container
-	}
-	var mu sync.Mutex
-	out := map[string]*pb.VolumeNames{}
-	_ = parallel.Each(slices.Collect(maps.Values(containers)), func(c *model.Container) error {
-		built := p.options.Builds.find(imageOf(c.Image).Short()) != nil
-		volumes := p.client.ImageVolumes(ctx, c, p.options.Resolve != ResolveNever && !built)
-		mu.Lock()
-		defer mu.Unlock()
-		out[c.Image] = volumes
-		return nil
-	})
-	return out
-}
 
 func covered(mounts []model.Mount, target string) bool {
 	return slices.ContainsFunc(mounts, func(m model.Mount) bool { return binds.Within(target, m.Target) })
@@ -115,14 +93,18 @@ func NameVolumes(spec *model.ServiceSpec, listed []model.Mount, old *model.Servi
 }
 
 // nameVolumes names the anonymous volumes of a service and of its image, unless that alone would delete their data.
-func (p *Plan) nameVolumes(s *service, writtenImage string, image *pb.VolumeNames) {
+func (p *Plan) nameVolumes(s *service, writtenImage string) {
 	var old *model.ServiceSpec
 	if s.old != nil {
 		old = &s.old.Spec
 	}
+	image := s.imageVolumes
+	if source := p.specWithImage(s, s.Spec.Task.Image()); image == nil && source != nil && source != old {
+		image = &pb.VolumeNames{Names: imageTargets(source, nil)}
+	}
 	n := newNaming(s.Spec, s.Spec.Task.Mounts, old, image)
 	awaitsBuild := p.options.Builds.Digests == nil && p.options.Builds.find(writtenImage) != nil // as in a dry run
-	if image == nil && !awaitsBuild {
+	if s.imageVolumes == nil && !awaitsBuild {
 		p.warn(s.At("image"), unreadImageWarning)
 	}
 	mayLose := n.doomed != nil || (n.running && image == nil)

@@ -17,14 +17,15 @@ func (p *Plan) planData(ctx context.Context) {
 	if len(p.refusals) > 0 { // the images are not resolved
 		return
 	}
-	images, filled := p.imageVolumes(ctx), sync.OnceValue(func() []*pb.ClusterVolume { return p.filledVolumes(ctx) })
+	p.readImageVolumes(ctx)
+	filled := sync.OnceValue(func() []*pb.ClusterVolume { return p.filledVolumes(ctx) })
 	for i, s := range p.services {
 		s.Spec.Labels = maps.Clone(s.Spec.Labels)
 		s.movesTo = p.moved[s.Spec.Name]
 		if s.Spec.Mode.IsJob() { // a change of its tasks would run it again
 			continue
 		}
-		p.nameVolumes(s, p.written[i].Spec.Task.Image(), images[s.Spec.Task.Image()])
+		p.nameVolumes(s, p.written[i].Spec.Task.Image())
 		p.tellOfOldVolumes(s, filled)
 		p.tellOfProjectVolumes(s, filled)
 	}

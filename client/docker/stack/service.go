@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/model"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
@@ -32,6 +33,8 @@ type service struct {
 	onLAN  bool
 	// getsPorts is set if ports of other services move to it, or to its owner, once it runs: see portmoves.go.
 	getsPorts bool
+	// imageVolumes are those that its image declares, or nil while they are unknown: see image.go.
+	imageVolumes *pb.VolumeNames
 }
 
 // need is a service that must be stored before another, and perhaps have converged.

@@ -45,6 +45,9 @@ it, a folder is created on one node, and a small read-only file is sent as a con
 outlive their tasks. They and writable binds keep a task on its node only while they have data: see
 swarmnet service holds. A stack keeps --compose in later deploys, unless you pass --compose=false.
 
+Each tag is pinned to its digest in the registry. If that is down, --resolve-image changed takes the
+digests that the stack already has, also those of its previous release.
+
 A job runs again if it has failed or changed in more than its constraints, or with --rerun-jobs.
 
 With --build, your own docker or podman first builds the services that have the key build, for the

@@ -110,17 +110,18 @@ func (s imagesServer) ResolveImage(ctx context.Context, req *pb.ImageRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	ctx = registry.WithLogin(ctx, wire.LoginFromProto(req.GetLogin()))
-	out, err := s.d.resolveTag(ctx, ref, policy)
-	ref.Digest = out.GetDigest() // empty if out is nil
-	// The image's VOLUME paths come from the registry, which PullNever rules out. They are optional, so an error is
-	// ignored.
-	if req.GetVolumes() && ref.Digest != "" && policy != model.PullNever {
-		if paths, err := s.d.containers.Registries.ImageVolumes(ctx, ref); err == nil {
-			out.Volumes = &pb.VolumeNames{Names: paths}
-		}
+	login := wire.LoginFromProto(req.GetLogin())
+	if mgr, err := s.d.manager(); err == nil && login == (model.Login{}) {
+		login = mgr.StoredLogin(ref)
 	}
-	return out, engineErrorToStatus(err)
+	out, err := s.d.resolveTag(registry.WithLogin(ctx, login), ref, policy)
+	if err != nil {
+		return nil, engineErrorToStatus(err)
+	}
+	if !req.GetVolumes() {
+		out.Volumes = nil
+	}
+	return out, nil
 }
 
 // reportPull returns the callback that sends the progress of a pull to a stream.

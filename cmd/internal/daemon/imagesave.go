@@ -36,7 +36,7 @@ func (s *localServer) TagImage(ctx context.Context, req *pb.TagImageRequest) (*p
 		return nil, engineErrorToStatus(err)
 	}
 	target.Digest = tagged.Digest
-	out := &pb.TagImageResponse{Digest: target.Digest, Platforms: s.d.containers.Platforms(ctx, target, model.PullNever)}
+	out := &pb.TagImageResponse{Digest: target.Digest, Platforms: s.d.containers.Summary(ctx, target).Platforms}
 	out.Warning, err = s.d.recordLoad(ctx, target)
 	return out, err
 }

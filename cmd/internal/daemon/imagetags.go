@@ -84,7 +84,7 @@ func (d *daemon) recordLoad(ctx context.Context, image model.ImageRef) (warning 
 	}
 	_, err = mgr.ImageTagsServer().RecordTag(ctx, &pb.RecordTagRequest{
 		Name: tag.String(), Digest: image.Digest, Nodes: []string{"self"},
-		Platforms: d.containers.Platforms(ctx, image, model.PullNever),
+		Platforms: d.containers.Summary(ctx, image).Platforms,
 		Registry:  askRegistry(ctx, d.containers.Registries, tag).Answer(),
 	})
 	if err != nil {

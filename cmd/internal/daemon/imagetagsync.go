@@ -180,8 +180,11 @@ func (d *daemon) resolveTag(ctx context.Context, ref model.ImageRef, pull model.
 		}
 	}
 	// If the registry fails, the node's copy counts. warning is then an error that wraps the registry's.
-	digest, warning, err := d.containers.ResolveTag(ctx, ref, pull)
-	out := &pb.ResolveImageResponse{Digest: digest, Source: imagetags.FromRegistry}
+	found, warning, err := d.containers.ResolveTag(ctx, ref, pull)
+	out := &pb.ResolveImageResponse{Digest: found.Digest, Platforms: found.Platforms, Source: imagetags.FromRegistry}
+	if found.Complete {
+		out.Volumes = &pb.VolumeNames{Names: found.Volumes}
+	}
 	if warning != nil {
 		out.Warning = warning.Error()
 	}
@@ -191,10 +194,6 @@ func (d *daemon) resolveTag(ctx context.Context, ref model.ImageRef, pull model.
 	if failure := errors.Unwrap(warning); failure != nil {
 		cause := model.CauseOf(failure)
 		out.RegistryError, out.RegistryCause, out.RegistrySubject = failure.Error(), string(cause.Code), cause.Subject
-	}
-	if digest != "" {
-		ref.Digest = digest
-		out.Platforms = d.containers.Platforms(ctx, ref, pull)
 	}
 	return out, err
 }

@@ -62,6 +62,31 @@ func Walk(d oci.Descriptor, arch string, decode Decoder) (Variant, error) {
 	return Variant{}, errNoImage
 }
 
+// AnyConfig returns the configuration of the variant for an architecture. If the image has no such variant, it returns
+// that of the first, because other nodes may run that.
+func AnyConfig(d oci.Descriptor, arch string, decode Decoder) (config oci.Image, err error) {
+	isAttestation := func(d oci.Descriptor) bool { return d.Platform != nil && d.Platform.OS == "unknown" }
+	for range maxIndexes + 1 {
+		var doc document
+		if err := decode(d, &doc); err != nil {
+			return config, err
+		}
+		if doc.Config.Digest != "" {
+			err = decode(doc.Config, &config)
+			return config, err
+		}
+		variants := slices.DeleteFunc(doc.Manifests, isAttestation)
+		if len(variants) == 0 {
+			break
+		}
+		d = variants[0]
+		if own, ok := choose(variants, arch); ok {
+			d = own
+		}
+	}
+	return config, errNoImage
+}
+
 // variant reads the configuration of the manifest at the end of a path.
 func (doc document) variant(path []oci.Descriptor, decode Decoder) (Variant, error) {
 	v := Variant{Path: append(slices.Clip(path), doc.Config), Layers: doc.Layers}

@@ -24,6 +24,7 @@ const RecordsAtOnce = 16
 type Registry struct {
 	Digest    string
 	Platforms []string
+	Volumes   *pb.VolumeNames
 	Err       error
 }
 
@@ -83,6 +84,7 @@ func (f Facts) Choose(r Registry) (*pb.ResolveImageResponse, error) {
 	if err != nil {
 		return nil, err
 	}
+	choice.Volumes = cmp.Or(choice.GetVolumes(), firstWith(f.Found.GetCopies(), choice.GetDigest()).GetVolumes())
 	for _, c := range f.candidates() {
 		if c.GetLoadedHere() && c.GetDigest() != choice.GetDigest() && !Knows(f.Tag, c.GetDigest()) {
 			warn(choice, "%s", Unused(f.Ref, c.GetNodeName(), c.GetDigest()))
@@ -130,7 +132,7 @@ func (f Facts) fitsService(l model.ImageLoad) bool {
 }
 
 func (r Registry) choice() *pb.ResolveImageResponse {
-	return &pb.ResolveImageResponse{Digest: r.Digest, Platforms: r.Platforms, Source: FromRegistry}
+	return &pb.ResolveImageResponse{Digest: r.Digest, Platforms: r.Platforms, Volumes: r.Volumes, Source: FromRegistry}
 }
 
 func warn(choice *pb.ResolveImageResponse, format string, args ...any) {

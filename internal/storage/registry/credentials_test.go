@@ -6,27 +6,12 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"slices"
 	"strings"
 	"testing"
 
+	"github.com/swarmnet/swarmnet/internal/testing/registrytest"
 	"github.com/swarmnet/swarmnet/model"
 )
-
-// withTokens puts a registry behind a token server that accepts some passwords. The empty one is for anonymous pulls.
-func withTokens(registry http.Handler, passwords ...string) http.HandlerFunc {
-	return func(w http.ResponseWriter, req *http.Request) {
-		switch _, password, _ := req.BasicAuth(); {
-		case req.URL.Path == "/token" && slices.Contains(passwords, password):
-			fmt.Fprint(w, `{"token": "good"}`)
-		case req.Header.Get("Authorization") == "Bearer good":
-			registry.ServeHTTP(w, req)
-		default:
-			w.Header().Set("WWW-Authenticate", `Bearer realm="http://`+req.Host+`/token"`)
-			http.Error(w, `{"errors": [{"message": "not with `+password+`"}]}`, http.StatusUnauthorized)
-		}
-	}
-}
 
 func TestEachLoginIsTriedAfterADenial(t *testing.T) {
 	const own, broken = `{"auths": {"HOST": {"username": "u", "password": "node"}}}`, `{"credsStore": "missing"}`
@@ -35,7 +20,7 @@ func TestEachLoginIsTriedAfterADenial(t *testing.T) {
 		{broken, "", "<nil>"}, {"{", "", "<nil>"}, {broken, "other", "docker-credential-missing"},
 	} {
 		r, s, ref := registryWithImage(t)
-		s.Config.Handler = withTokens(r, c.accepted)
+		s.Config.Handler = registrytest.WithTokens(r, c.accepted)
 		s.Start()
 		config := strings.ReplaceAll(c.config, "HOST", ref.Registry)
 		if err := os.WriteFile(dockerConfig(), []byte(config), 0o600); err != nil {
@@ -55,14 +40,14 @@ func TestEachLoginIsTriedAfterADenial(t *testing.T) {
 
 func TestRedirectToARegistryWithAnonymousTokens(t *testing.T) {
 	r, s, ref := registryWithImage(t)
-	other := httptest.NewServer(withTokens(r, ""))
+	other := httptest.NewServer(registrytest.WithTokens(r, ""))
 	defer other.Close()
 	s.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 		http.Redirect(w, req, other.URL+req.URL.Path, http.StatusTemporaryRedirect)
 	})
 	s.Start()
 	resolves(t, Client{}, ref, "")
-	if got := (Client{}).Platforms(t.Context(), ref); len(got) != 1 {
-		t.Errorf("its blobs give the platforms %q", got)
+	if got, err := (Client{}).Lookup(t.Context(), ref, ""); len(got.Platforms) != 1 {
+		t.Errorf("its blobs give %+v, %v", got, err)
 	}
 }

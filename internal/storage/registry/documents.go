@@ -4,55 +4,67 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"runtime"
+	"fmt"
 	"slices"
 
+	"github.com/opencontainers/go-digest"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
 	"oras.land/oras-go/v2/content"
+	"oras.land/oras-go/v2/errdef"
+	"oras.land/oras-go/v2/registry/remote"
 
 	"github.com/swarmnet/swarmnet/internal/storage/imagearchive"
 	"github.com/swarmnet/swarmnet/model"
 )
 
-// Platforms returns those of an image with a digest, as OS/ARCHITECTURE. It returns none if they cannot be found out.
-func (c Client) Platforms(ctx context.Context, ref model.ImageRef) []string {
-	repo, root, err := c.open(ctx, ref)
-	if err != nil {
+// documentsOf returns the decoder for the documents of an image. It fetches each of them once.
+func documentsOf(ctx context.Context, repo *remote.Repository, root oci.Descriptor) imagearchive.Decoder {
+	fetched := map[digest.Digest][]byte{}
+	return func(d oci.Descriptor, into any) (err error) {
+		if d.Size > imagearchive.MaxDocument {
+			return notAnImage(repo)
+		}
+		var store content.Fetcher = repo
+		if d.Digest == root.Digest { // a registry of static files may send it with any media type
+			store = repo.Manifests()
+		}
+		if fetched[d.Digest] == nil {
+			fetched[d.Digest], err = content.FetchAll(ctx, store, d)
+		}
+		switch {
+		case errors.Is(err, errdef.ErrNotFound): // ErrNotInRegistry would say that the tag is missing
+			return fmt.Errorf("the registry lacks its part %.19s: push it again", d.Digest)
+		case err != nil:
+			return registryError(err, repo.Reference.Registry)
+		case json.Unmarshal(fetched[d.Digest], into) != nil:
+			return notAnImage(repo)
+		}
 		return nil
 	}
-	return PlatformsOf(ctx, root, readerOf(repo))
 }
 
-// readerOf returns a function that decodes a document of a repository.
-func readerOf(repo content.Fetcher) func(context.Context, oci.Descriptor, any) error {
-	return func(ctx context.Context, d oci.Descriptor, into any) error {
-		if d.Size > imagearchive.MaxDocument {
-			return errors.ErrUnsupported
-		}
-		data, err := content.FetchAll(ctx, repo, d)
-		return errors.Join(err, json.Unmarshal(data, into))
-	}
+func notAnImage(repo *remote.Repository) error {
+	return fmt.Errorf("%s answers, but not with an image", repo.Reference.Registry)
 }
 
-// PlatformsOf is like Client.Platforms, for an image whose documents read decodes.
-func PlatformsOf(ctx context.Context, root oci.Descriptor, read func(context.Context, oci.Descriptor, any) error,
-) (found []string) {
+// PlatformsOf returns the platforms of an image, as OS/ARCHITECTURE. It returns none if the image may run anywhere.
+func PlatformsOf(root oci.Descriptor, decode imagearchive.Decoder) (found []string, err error) {
 	var doc struct {
 		Manifests []oci.Descriptor
 		Config    oci.Descriptor
 	}
-	if read(ctx, root, &doc) != nil {
-		return nil
+	if err := decode(root, &doc); err != nil {
+		return nil, err
 	}
 	if doc.Config.Digest != "" {
 		doc.Manifests = []oci.Descriptor{{Platform: &oci.Platform{}}}
-		if read(ctx, doc.Config, doc.Manifests[0].Platform) != nil {
-			return nil
+		if err := decode(doc.Config, doc.Manifests[0].Platform); err != nil {
+			return nil, err
 		}
 	}
 	for _, d := range doc.Manifests {
-		if d.Platform == nil { // it may run anywhere
-			return nil
+		if d.Platform == nil {
+			return nil, nil
 		}
 		name := d.Platform.OS + "/" + d.Platform.Architecture
 		if d.Platform.OS != "unknown" && model.ValidatePlatform(name) == nil { // attestations are for unknown
@@ -60,16 +72,5 @@ func PlatformsOf(ctx context.Context, root oci.Descriptor, read func(context.Con
 		}
 	}
 	slices.Sort(found)
-	return slices.Compact(found)
-}
-
-// ImageVolumes asks the registry for the paths of an image's VOLUME instructions.
-func (c Client) ImageVolumes(ctx context.Context, ref model.ImageRef) ([]string, error) {
-	repo, root, err := c.open(ctx, ref)
-	if err != nil {
-		return nil, err
-	}
-	read := readerOf(repo)
-	v, err := imagearchive.Walk(root, runtime.GOARCH, func(d oci.Descriptor, into any) error { return read(ctx, d, into) })
-	return imagearchive.VolumePaths(v.Config.Config), err
+	return slices.Compact(found), nil
 }

@@ -96,6 +96,8 @@ func (c Client) each(ctx context.Context, ref model.ImageRef, use func(*remote.R
 	try := func(at url.URL, short bool) error {
 		var repo *remote.Repository
 		var root oci.Descriptor
+		c := c
+		c.retries = c.retries && !short // the next host is quicker than a retry
 		err := c.watch.within(ctx, at.Host, short, func(ctx context.Context) (err error) {
 			repo, root, err = c.openAt(ctx, at, ref)
 			return err

@@ -44,15 +44,21 @@ type Client struct {
 	watch *hostWatch // may be nil
 	// optional means that the caller can do without an answer, so no host gets more than shortTimeout.
 	optional bool
+	// retries repeats the requests that a busy registry refuses. Pulls do without, because a node backs off for all
+	// its tasks together.
+	retries bool
 }
 
-// Resolve returns the digest that a registry has for an image.
-func (c Client) Resolve(ctx context.Context, ref model.ImageRef) (string, error) {
-	repo, root, err := c.open(ctx, ref)
-	if err == nil && !isManifest(ctx, repo, root) {
-		return "", About(ref, fmt.Errorf("%s answers, but not with an image", ref.Registry))
-	}
-	return root.Digest.String(), About(ref, err)
+// Resolve returns the digest that a registry has for an image. It is for callers that only compare it: see Lookup.
+func (c Client) Resolve(ctx context.Context, ref model.ImageRef) (digest string, err error) {
+	err = c.each(ctx, ref, func(repo *remote.Repository, root oci.Descriptor) error {
+		if !isManifest(ctx, repo, root) {
+			return notAnImage(repo)
+		}
+		digest = root.Digest.String()
+		return nil
+	})
+	return digest, About(ref, err)
 }
 
 // isManifest tells a manifest or an index from the page that some web servers have for every path. A registry of
@@ -62,20 +68,10 @@ func isManifest(ctx context.Context, repo *remote.Repository, root oci.Descripto
 		return true
 	}
 	var doc struct{ SchemaVersion int }
-	return readerOf(repo.Manifests())(ctx, root, &doc) == nil && doc.SchemaVersion > 0
+	return documentsOf(ctx, repo, root)(root, &doc) == nil && doc.SchemaVersion > 0
 }
 
-// open returns the repository of an image, and its root there.
-func (c Client) open(ctx context.Context, ref model.ImageRef) (repo *remote.Repository, root oci.Descriptor,
-	err error) {
-	err = c.each(ctx, ref, func(in *remote.Repository, d oci.Descriptor) error {
-		repo, root = in, d
-		return nil
-	})
-	return repo, root, err
-}
-
-// openAt is open for one mirror or registry.
+// openAt returns the repository of an image at one mirror or registry, and its root there.
 func (c Client) openAt(ctx context.Context, at url.URL, ref model.ImageRef,
 ) (repo *remote.Repository, root oci.Descriptor, err error) {
 	err = withEachLogin(ctx, at.Host, func(login auth.CredentialFunc) error {
@@ -92,7 +88,7 @@ func (c Client) openAt(ctx context.Context, at url.URL, ref model.ImageRef,
 func (c Client) ask(ctx context.Context, at url.URL, login auth.CredentialFunc,
 	request func(*remote.Repository) error) error {
 	insecure := c.insecure(ctx, at)
-	way, err := transport(at.Host, insecure)
+	way, err := transport(at.Host, insecure, c.retries)
 	if err != nil {
 		return err
 	}
@@ -197,7 +193,6 @@ func labAdvice() string {
 	return "; a lab has no internet: run `docker save IMAGE | swarmnet lab load` outside it"
 }
 
-// about adds the name of an image to an error.
 // About begins an error, unless it is nil, with the name of its image.
 func About(ref model.ImageRef, err error) error {
 	if err == nil {

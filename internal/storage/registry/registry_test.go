@@ -50,8 +50,15 @@ func TestRegistryWithFaults(t *testing.T) {
 	s.Start()
 	r.Set(registrytest.Faults{NoDigest: true})
 	resolves(t, Client{}, ref, "")
-	if got := (Client{}).Platforms(t.Context(), ref); !slices.Equal(got, []string{"linux/" + runtime.GOARCH}) {
-		t.Errorf("its platforms are %q", got)
+	got, err := Client{}.Lookup(t.Context(), ref, "")
+	if !slices.Equal(got.Platforms, []string{"linux/" + runtime.GOARCH}) {
+		t.Errorf("its summary is %+v, %v", got, err)
+	}
+
+	// Docker Hub answers HEAD beyond its limit of pulls.
+	r.Set(registrytest.Faults{Status: http.StatusTooManyRequests, Method: http.MethodGet})
+	if got, err := (Client{}).Lookup(t.Context(), ref, ref.Digest); got.Digest != ref.Digest {
+		t.Errorf("an image that the caller has gives %+v, %v", got, err)
 	}
 
 	r.Set(registrytest.Faults{Status: http.StatusTooManyRequests, RetryAfter: "3600"})
@@ -164,6 +171,9 @@ func TestAWebsiteIsNoRegistry(t *testing.T) {
 		digest, err := Client{}.Resolve(t.Context(), ref)
 		if (err == nil) != isImage || (digest != "") != isImage {
 			t.Errorf("%s: got %q and %v", page, digest, err)
+		}
+		if found, err := (Client{}).Lookup(t.Context(), ref, ""); err == nil {
+			t.Errorf("%s: got %+v without a configuration", page, found)
 		}
 	}
 }

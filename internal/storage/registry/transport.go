@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"oras.land/oras-go/v2/registry/remote/errcode"
+	"oras.land/oras-go/v2/registry/remote/retry"
 
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -26,16 +27,33 @@ const (
 	stallTimeout = 30 * time.Second
 	// longestRetryAfter bounds the pause that a registry can ask for.
 	longestRetryAfter = 6 * time.Hour
+	// longestRetryPause bounds the pause before a retry while a user waits.
+	longestRetryPause = 5 * time.Second
 )
 
+// retryPolicy gives up after 4 s, unless the registry asks for longer pauses.
+var retryPolicy = &retry.GenericPolicy{
+	Retryable: isWorthARetry, Backoff: retry.DefaultBackoff, MaxWait: longestRetryPause, MaxRetry: 4,
+}
+
+// isWorthARetry leaves out a timeout, which has taken long enough, and a registry that asks for a long pause.
+func isWorthARetry(resp *http.Response, err error) (bool, error) {
+	now := time.Now()
+	wantsLongPause := resp != nil && retryAfter(resp.Header.Get("Retry-After"), now).After(now.Add(longestRetryPause))
+	if wantsLongPause || os.IsTimeout(err) {
+		return false, err
+	}
+	return retry.DefaultPredicate(resp, err)
+}
+
 // transport returns the way to a registry. An insecure one may have any certificate.
-func transport(registry string, insecure bool) (http.RoundTripper, error) {
+func transport(registry string, insecure, retries bool) (http.RoundTripper, error) {
 	config, err := certificates(registry)
 	if err != nil {
 		return nil, err
 	}
 	config.InsecureSkipVerify = insecure
-	return patient{&http.Transport{
+	var way http.RoundTripper = &http.Transport{
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, IdleConnTimeout: 5 * time.Second,
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, addr)
@@ -44,7 +62,11 @@ func transport(registry string, insecure bool) (http.RoundTripper, error) {
 			}
 			return stallConn{conn}, nil
 		},
-	}}, nil
+	}
+	if retries {
+		way = &retry.Transport{Base: way, Policy: func() retry.Policy { return retryPolicy }}
+	}
+	return patient{way}, nil
 }
 
 // certificates reads Docker's directories for a registry: NAME.crt is a CA, and NAME.cert with NAME.key is the client.

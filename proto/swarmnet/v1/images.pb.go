@@ -595,9 +595,9 @@ type ImageRequest struct {
 	Image string `protobuf:"bytes,1,opt,name=image,proto3" json:"image,omitempty"`
 	// When to ask the registry.
 	Pull PullPolicy `protobuf:"varint,2,opt,name=pull,proto3,enum=swarmnet.v1.PullPolicy" json:"pull,omitempty"`
-	// Login for the registry. Absent: the node's own.
+	// Login for the registry. Absent: the node's own; for ResolveImage on a manager, first that of a service with the tag.
 	Login *RegistryLogin `protobuf:"bytes,3,opt,name=login,proto3" json:"login,omitempty"`
-	// For ResolveImage: also read the image's volumes from the registry.
+	// For ResolveImage: also return the image's volumes.
 	Volumes       bool `protobuf:"varint,4,opt,name=volumes,proto3" json:"volumes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
