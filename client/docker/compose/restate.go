@@ -1,6 +1,10 @@
 package compose
 
-import "strings"
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
 
 // restate replaces the keys of a service that only Compose obeys by those with the same meaning in a stack. So the
 // printed document needs no --compose.
@@ -22,13 +26,17 @@ const hostNetworkKey = "network_mode.host"
 
 // restateNetworkMode replaces the key network_mode of a service. The modes that close something are obeyed with and
 // without --compose. The mode host opens all ports of a task, so it needs that flag.
+// Swarm ignores it, which leaves the program unreachable.
 func (d *Document) restateNetworkMode(s *node) {
 	mode := s.get("network_mode")
 	isDefault := isDefaultMode(mode)
 	switch {
 	case mode.str() == "":
 	case mode.text == "host" && !d.r.Compose:
-		d.r.warn(mode.Place, "ignored, as in Swarm: pass --compose, or use an external network with the name host")
+		if !d.joinsHostNetwork(s) {
+			d.r.refuse(mode.Place, "Swarm ignores host, and obeying it opens all ports of the task: delete the key, "+
+				"or ask for the host's network with --compose or an external network with the name host")
+		}
 	case isDefault && (s.get("networks") == nil || !d.r.Compose): // it takes the service out of another mode
 		s.below("x-swarmnet").keys["network-mode"] = mode
 	case s.get("networks") != nil:
@@ -42,4 +50,12 @@ func (d *Document) restateNetworkMode(s *node) {
 		s.below("x-swarmnet").keys["network-mode"] = mode
 	}
 	delete(s.keys, "network_mode")
+}
+
+// joinsHostNetwork reports whether a service asks for the host's network in the way that Swarm obeys.
+func (d *Document) joinsHostNetwork(s *node) bool {
+	return slices.ContainsFunc(s.get("networks").names(), func(key string) bool {
+		n := d.root.get("networks", key)
+		return n.get("external") != nil && cmp.Or(n.get("name").str(), n.get("external", "name").str(), key) == "host"
+	})
 }
