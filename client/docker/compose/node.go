@@ -172,7 +172,8 @@ func (r *reader) cpus(n *node) int64 {
 	return int64(v)
 }
 
-// permissions returns a file's mode. A number without a leading zero is decimal, as YAML has it.
+// permissions returns a file's mode. A number without a leading zero is decimal, as YAML has it and as
+// `docker stack config` prints it. It is refused if its author may have meant it as octal.
 func (r *reader) permissions(n *node) uint32 {
 	base := 8
 	if n.tag == "!!int" {
@@ -180,12 +181,21 @@ func (r *reader) permissions(n *node) uint32 {
 	}
 	v, err := strconv.ParseUint(strings.Replace(n.text, "0o", "0", 1), base, 12)
 	r.want(n, err == nil, "a mode such as 0440")
-	looksOctal := base == 0 && n.text[0] != '0' && strings.Trim(n.text, "01234567") == ""
-	if err == nil && looksOctal {
+	asOctal, octalErr := strconv.ParseUint(n.text, 8, 12)
+	hasTwoReadings := err == nil && octalErr == nil && asOctal != v
+	meansDecimal := (isPlausibleMode(v) && !isPlausibleMode(asOctal)) || v == 0o777 // nobody means 0511
+	if hasTwoReadings && !meansDecimal {
 		r.refuse(n.Place, "YAML reads %s as a decimal number: write 0%[1]s if you mean it as chmod does, or else %#[2]o",
 			n.text, v)
 	}
 	return uint32(v)
+}
+
+// isPlausibleMode reports whether the owner may read, the group may do no more than the owner, and others no more than
+// the group.
+func isPlausibleMode(mode uint64) bool {
+	owner, group, others := mode>>6&7, mode>>3&7, mode&7
+	return owner&4 != 0 && group&^owner == 0 && others&^group == 0
 }
 
 func (r *reader) oneOf(n *node, words ...string) string {
