@@ -84,8 +84,8 @@ func (r *reader) variable(name string, at Place) string {
 	v, set := r.scope(name)
 	switch {
 	case !set:
-		r.refuseUnset(name, at.Problem("the variable %s is not set: set it, or write ${%[1]s:-} if it may be empty, "+
-			"or $$ for a dollar sign", name))
+		r.refuseUnset(name, at.Problem("the variable %s is not set: set it, if only to nothing with `%[1]s=`, "+
+			"or write ${%[1]s:-}, or $$ for a dollar sign", name))
 	case v == "" && r.restricting:
 		r.refuseIfActive(at.Problem("the variable %s is empty, which could open the service to all: "+
 			"give it a value, or write ${%[1]s:-} if you mean that", name))

@@ -2,4 +2,4 @@
 services:
   server:
     image: example.org/server:${IMAGE_TAG}
-#> refused: stack.yml:4: services.server.image: the variable IMAGE_TAG is not set: set it, or write ${IMAGE_TAG:-} if it may be empty, or $$ for a dollar sign
+#> refused: stack.yml:4: services.server.image: the variable IMAGE_TAG is not set: set it, if only to nothing with `IMAGE_TAG=`, or write ${IMAGE_TAG:-}, or $$ for a dollar sign
