@@ -39,7 +39,7 @@ func Lines(flag, text string) ([]string, error) {
 		case line == "" || line[0] == '#':
 			continue
 		case key == "" || strings.ContainsFunc(key, unicode.IsSpace):
-			return nil, fmt.Errorf("--%s: line %d, %q: the key may not be empty or hold a space", flag, i+1, key)
+			return nil, fmt.Errorf("--%s: line %d: the key may not be empty or hold a space", flag, i+1)
 		}
 		out = append(out, line)
 	}

@@ -14,8 +14,8 @@ func TestLinesFile(t *testing.T) {
 		{"\xff\xfeA\x00=\x001\x00\r\x00\n\x00", "A=1"},
 		{"A='\nB=\"x\" \"y", `A='|B="x" "y`},
 		{"A=1\nB='x'", `--env-file f: the quotes would be part of the value of "B": remove them, or pass it with --env`},
-		{"export A=secret", `--env-file: line 1, "export A": the key may not be empty or hold a space`},
-		{"\n=x", `--env-file: line 2, "": the key may not be empty or hold a space`},
+		{"export A=secret", `--env-file: line 1: the key may not be empty or hold a space`},
+		{"\n=x", `--env-file: line 2: the key may not be empty or hold a space`},
 		{"A\xff", "--env-file: read f: line 1 is no UTF-8 text: save the file as UTF-8"},
 	} {
 		if err := os.WriteFile("f", []byte(c.saved), 0o600); err != nil {

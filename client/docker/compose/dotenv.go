@@ -34,13 +34,31 @@ func (r *reader) readDotEnv(file string) {
 func (r *reader) evaluate(name string, a assignment) (v variable) {
 	chosen := r.Compose
 	r.Compose = true
-	v.faults = r.withhold(func() { v.value, _ = r.interpolate(a.text, a.Place) })
+	v.faults = r.withhold(func() { v.value = r.interpolateValue(name, a.node) })
 	r.Compose = chosen
 	if a.unlikeShell != "" && !chosen {
 		v.faults = append(v.faults, a.Problem("a shell and Compose read %s of %s differently: "+
 			"put the value in single quotes, or pass --compose", a.unlikeShell, name))
 	}
 	return v
+}
+
+// interpolateValue is interpolate for the value of a key in a file of variables. Its refusals name only that key,
+// because the text after a $ may be a part of a password.
+func (r *reader) interpolateValue(key string, value *node) (text string) {
+	for _, p := range r.withhold(func() { text, _ = r.interpolate(value.text, value.Place) }) {
+		switch {
+		case p.Place != value.Place: // it is about a variable that the value uses
+		case p.unset != "":
+			p = p.Problem("the value of %s uses a variable that is not set: set that, "+
+				"or put the value in single quotes to keep its $", key)
+		default:
+			p = p.Problem("the value of %s has a ${ that is not ${NAME} or ${NAME:-DEFAULT}: "+
+				"put the value in single quotes to keep its $", key)
+		}
+		r.addRefusal(p)
+	}
+	return text
 }
 
 // assignment is a value in the syntax of Compose's .env.

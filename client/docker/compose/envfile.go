@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"maps"
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 
@@ -70,13 +71,13 @@ func (r *reader) readEnvFile(to, f *node, scope func(string) (string, bool)) {
 		return
 	}
 	if raw || !r.Compose {
-		r.readLines(to, path, text, raw)
+		r.readLines(to, path, text, raw, scope)
 		return
 	}
 	r.scope = scope
 	for name, v := range r.assignments(path, text) {
 		if v.kind == scalar {
-			v.text, _ = r.interpolate(v.text, v.Place)
+			v.text = r.interpolateValue(name, v.node)
 			to.keys[name] = v.node
 		} else if outer, set := scope(name); set && r.spend(v.Place, 0, len(outer)) {
 			to.keys[name] = newText(v.Place, outer)
@@ -86,32 +87,51 @@ func (r *reader) readEnvFile(to, f *node, scope func(string) (string, bool)) {
 }
 
 // readLines adds the lines of a file to a mapping. As with Docker's --env-file, nothing in a value is special.
-func (r *reader) readLines(to *node, path, text string, raw bool) {
+func (r *reader) readLines(to *node, path, text string, raw bool, scope func(string) (string, bool)) {
 	for i, line := range strings.Split(text, "\n") {
 		at := Place{File: path, Line: i + 1}
 		line = strings.TrimLeftFunc(line, unicode.IsSpace)
 		name, value, _ := strings.Cut(line, "=")
-		switch special := specialInCompose(value); {
+		switch {
 		case line == "" || line[0] == '#':
 		case strings.ContainsFunc(name, unicode.IsSpace) || !to.setPair(at, line):
 			r.refuse(at, "expected NAME=VALUE, without export and without a space in the name: see --compose")
-		case special != "" && !raw:
-			r.refuseAmbiguous(at, special+" of "+name,
-				"write the plain value, or give an env_file `format: raw` to keep it as it is")
+		case !raw:
+			if special := specialInCompose(value, scope); special != "" {
+				r.refuseAmbiguous(at, special+" of "+name,
+					"write the plain value, or give an env_file `format: raw` to keep it as it is")
+			}
+			if opensQuotes(value) && !strings.Contains(value[1:], value[:1]) {
+				return // the next lines are parts of the value, and their errors would show them as names
+			}
 		}
 	}
 }
 
-var dollarSyntax = regexp.MustCompile(`\$[${A-Za-z_]`)
+func opensQuotes(value string) bool { return strings.IndexAny(value, `"'`) == 0 }
+
+// dollarSyntax matches $$, ${…} and $NAME. Its group is the name of the last.
+var dollarSyntax = regexp.MustCompile(`\$\$|\$\{[A-Za-z_][^{}]*\}|\$([A-Za-z_]\w*)`)
+
+// usesVariable reports whether a value has ${…}, or a $NAME that is set. Any other $ is taken for a part of a password.
+func usesVariable(value string, scope func(string) (string, bool)) bool {
+	return slices.ContainsFunc(dollarSyntax.FindAllStringSubmatch(value, -1), func(match []string) bool {
+		if match[1] == "" {
+			return match[0] != "$$"
+		}
+		_, set := scope(match[1])
+		return set
+	})
+}
 
 // specialInCompose names the part of a value that Compose would not take literally, or returns "".
-func specialInCompose(value string) string {
+func specialInCompose(value string, scope func(string) (string, bool)) string {
 	switch {
-	case strings.IndexAny(value, `"'`) == 0:
+	case opensQuotes(value):
 		return "the quotes"
 	case strings.Contains(value, " #"):
 		return "the comment"
-	case dollarSyntax.MatchString(value):
+	case usesVariable(value, scope):
 		return "the $"
 	case value != strings.TrimSpace(value):
 		return "the outer spaces"

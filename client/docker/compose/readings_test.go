@@ -41,7 +41,9 @@ var readings = []reading{
 
 	{keys: fileOfP, envFile: `P="hush"`, want: "P=hush", refusal: "the quotes of P"},
 	{keys: fileOfP, envFile: "P=hush #a", want: "P=hush", refusal: "the comment of P"},
-	{keys: fileOfP, envFile: "P=hush$$", want: "P=hush$", refusal: "the $ of P"},
+	{keys: fileOfP, envFile: "P=a${hush:-b}", want: "P=ab", refusal: "the $ of P"},
+	{keys: fileOfP, envFile: "P=a$hush", dotEnv: "hush=b", want: "P=ab", refusal: "the $ of P"},
+	{keys: fileOfP, envFile: "B=hush\nP=$B", want: "B=hush P=hush", refusal: "the $ of P"},
 	{keys: fileOfP, envFile: "P=hush ", want: "P=hush", refusal: "the outer spaces of P"},
 	{keys: fileOfP, envFile: `P=h"u#s'h$`, want: `P=h"u#s'h$`},
 	{keys: "env_file: [{path: vars, format: raw}]", envFile: `P="$hush"`, want: `P="$hush"`},
