@@ -77,10 +77,13 @@ func (r *reader) readEnvFile(to, f *node, scope func(string) (string, bool)) {
 	r.scope = scope
 	for name, v := range r.assignments(path, text) {
 		if v.kind == scalar {
+			v.markIfEmpty(name)
 			v.text = r.interpolateValue(name, v.node)
+			v.marked = cmp.Or(v.marked, markBlanks(v.text, r.gaps))
 			to.keys[name] = v.node
 		} else if outer, set := scope(name); set && r.spend(v.Place, 0, len(outer)) {
 			to.keys[name] = newText(v.Place, outer)
+			to.keys[name].markIfEmpty(name)
 		}
 	}
 	r.scope = r.lookup
@@ -91,11 +94,13 @@ func (r *reader) readLines(to *node, path, text string, raw bool, scope func(str
 	for i, line := range strings.Split(text, "\n") {
 		at := Place{File: path, Line: i + 1}
 		line = strings.TrimLeftFunc(line, unicode.IsSpace)
-		name, value, _ := strings.Cut(line, "=")
+		name, value, given := strings.Cut(line, "=")
 		switch {
 		case line == "" || line[0] == '#':
 		case strings.ContainsFunc(name, unicode.IsSpace) || !to.setPair(at, line):
 			r.refuse(at, "expected NAME=VALUE, without export and without a space in the name: see --compose")
+		case given && value == "": // CI writes such files, too
+			to.keys[name].markIfEmpty(name)
 		case !raw:
 			if special := specialInCompose(value, scope); special != "" {
 				r.refuseAmbiguous(at, special+" of "+name,

@@ -15,6 +15,7 @@ func (r *reader) inherit(name string, v *node) {
 	if outer, set := r.lookup(name); set && r.spend(v.Place, 0, len(outer)) {
 		v.kind = scalar
 		v.text = outer
+		v.markIfEmpty(name)
 	}
 }
 

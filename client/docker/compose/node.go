@@ -29,6 +29,8 @@ type node struct {
 	tag   string // YAML's, if it takes the scalar for a number or a truth value
 	items []*node
 	keys  map[string]*node
+	// marked is the text with the places of its empty variables, or "" if it has none: see blank.go.
+	marked string
 	// replaces is set by the tags !override and !reset: the value of an earlier file does not count.
 	replaces bool
 	// relative is set for a path that has been made absolute.

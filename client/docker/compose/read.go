@@ -93,6 +93,7 @@ func (r *reader) readText(y *element, at Place) *node {
 			return nil
 		}
 		n.text = text
+		n.marked = markBlanks(text, r.gaps)
 	}
 	return n
 }
@@ -134,7 +135,11 @@ func (r *reader) readShort(k key, y *element, at Place) *node {
 		r.refuseIfActive(at.Problem("it has a no-break space, which separates no words: use plain ones, or the long form"))
 		return nil
 	}
-	return k.short(r, n)
+	long := k.short(r, n)
+	if long != nil {
+		long.marked = n.marked
+	}
+	return long
 }
 
 func (r *reader) readObject(k key, y *element, at Place) (n *node) {
@@ -261,6 +266,8 @@ func (r *reader) readPairs(k key, y *element, at Place) *node {
 			if !n.setPair(item.Place, item.text) {
 				r.refuse(item.Place, "expected KEY=VALUE, and the key is empty")
 			}
+			name, _, _ := strings.Cut(item.text, "=")
+			_, n.keys[name].marked, _ = strings.Cut(item.marked, "=")
 		}
 		return n
 	}

@@ -63,7 +63,9 @@ func (r *reader) interpolate(text string, at Place) (string, bool) {
 		}
 		if value == "" {
 			use := strings.Trim(rest[:len(rest)-len(text)], "{}")
-			r.gaps = append(r.gaps, gap{offset: out.Len(), name: nameAt(use), meant: use != nameAt(use)})
+			name := nameAt(use)
+			hasDefault := use != name && !strings.HasPrefix(use, name+"?")
+			r.gaps = append(r.gaps, gap{offset: out.Len(), name: name, meant: hasDefault})
 		}
 		out.WriteString(value)
 	}

@@ -106,25 +106,13 @@ func (p *Plan) checkService(s *service) {
 	if s.old == nil {
 		return
 	}
-	p.checkInherited(s)
+	p.refusals = append(p.refusals, s.LostValues(s.old.Spec.Task)...)
 	hasAccess := s.old.Spec.Task.HostAccess() != model.HostAccess{}
 	if hasAccess && !p.stack.AllowPrivileged {
 		p.refuse(s.Place, "the running service has host access: pass --allow-privileged, so that the files decide")
 	}
 	for _, text := range dockerspec.Activations(s.Docker.Labels, s.Spec, s.old.Spec) {
 		p.warn(s.At("deploy", "labels"), "%s", text)
-	}
-}
-
-// checkInherited refuses to take a value from a running service only because this shell lacks it. A name alone under
-// environment is optional in Swarm and in Compose, so a service that never had the value does without it.
-func (p *Plan) checkInherited(s *service) {
-	for _, entry := range s.old.Spec.Task.Env {
-		name, _, _ := strings.Cut(entry, "=")
-		if slices.Contains(s.Spec.Task.Container.UnsetEnv, name) {
-			p.refuse(s.At("environment", name), "the variable %s is not set, and the service would lose its value: "+
-				"set it, or remove the entry", name)
-		}
 	}
 }
 
