@@ -128,6 +128,6 @@ volumes: {data: {name: $DATA}}`)
 	}
 	s.keeps(2, "swarmnet service create -d --env-file quoted.env -- true", "remove them")
 	s.engineSocket("docker.sock").gets(400, `POST /services/create {"Name":"quiet","TaskTemplate":
-		{"ContainerSpec":{"Image":"`+pinnedImage+`"},"LogDriver":{"Name":"none"}}}`, "log driver")
+		{"ContainerSpec":{"Image":"`+pinnedImage+`","Isolation":"hyperv"}}}`, "isolation")
 	s.run(0, "swarmnet stack rm shop")
 }

@@ -43,6 +43,8 @@ type Container struct {
 	ShmSizeBytes uint64     `json:",omitzero"` // of /dev/shm; 0: 64 MiB
 	Log          LogLimits  `json:",omitzero"`
 	Check        ImageCheck `json:",omitzero"`
+	// NoLog discards the output, as Docker's log driver none does. Attached clients still get it.
+	NoLog bool `json:",omitzero"`
 
 	// PullChosen means that the user has asked for PullMissing. Otherwise a node checks a tag before each task of a
 	// service.

@@ -76,6 +76,9 @@ func (t *Task) fieldLevel() (level uint32) {
 		if isSet(t.Spec.Container.ShmSizeBytes) {
 			level = max(level, 4)
 		}
+		if isSet(t.Spec.Container.NoLog) {
+			level = max(level, 12)
+		}
 		if isSet(t.Spec.Container.HostAccess.Privileged) {
 			level = max(level, 6)
 		}

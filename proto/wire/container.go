@@ -17,7 +17,7 @@ func containerTo(c *model.Container) *pb.Container {
 		}),
 		Log:   unlessZero(c.Log, &pb.LogLimits{MaxSizeBytes: c.Log.MaxSizeBytes, MaxFiles: c.Log.MaxFiles}),
 		Check: imageCheckTo(c.Check), PullChosen: c.PullChosen, UnsetEnv: words(c.UnsetEnv),
-		HostAccess: hostAccessTo(c.HostAccess), CdiDevices: words(c.CDIDevices),
+		HostAccess: hostAccessTo(c.HostAccess), CdiDevices: words(c.CDIDevices), NoLog: c.NoLog,
 	}
 }
 
@@ -81,7 +81,7 @@ func (d *decoder) container(m *pb.Container) *model.Container {
 		Image: m.GetImage(), Pull: d.pullPolicy(m.GetPull()), Entrypoint: words(m.GetEntrypoint()),
 		Args: words(m.GetArgs()), ReadOnly: m.GetReadOnly(), Init: m.GetInit(),
 		PullChosen: m.GetPullChosen(), UnsetEnv: words(m.GetUnsetEnv()),
-		HostAccess: hostAccessFrom(m.GetHostAccess()), CDIDevices: words(m.GetCdiDevices()),
+		HostAccess: hostAccessFrom(m.GetHostAccess()), CDIDevices: words(m.GetCdiDevices()), NoLog: m.GetNoLog(),
 		Groups: words(m.GetGroups()), ShmSizeBytes: m.GetShmSizeBytes(), Check: d.imageCheck(m.GetCheck()),
 		Devices: each(m.GetDevices(), func(d *pb.Device) model.Device {
 			return model.Device{Source: d.GetSource(), Target: d.GetTarget(), Access: d.GetAccess()}

@@ -35,6 +35,8 @@ type logSpec struct {
 	Limits  model.LogLimits
 	Journal bool `json:",omitempty"`
 	Source  executor.Source
+	// Off discards the output.
+	Off bool `json:",omitempty"`
 }
 
 // logWriter turns the output of a workload into records, and queues them for the disk and for journald.
@@ -43,6 +45,7 @@ type logWriter struct {
 	toFiles   *logQueue
 	journal   *journal // nil: there is no copy
 	toJournal *logQueue
+	off       bool
 
 	mu     sync.Mutex
 	record []byte
@@ -54,7 +57,7 @@ func newLogWriter(taskDir string, spec logSpec) (*logWriter, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &logWriter{files: files, toFiles: newLogQueue(files, diskPace)}
+	l := &logWriter{files: files, toFiles: newLogQueue(files, diskPace), off: spec.Off}
 	if spec.Journal {
 		l.journal = openJournal(spec.Source)
 		l.toJournal = newLogQueue(l.journal, journalPace)
@@ -67,7 +70,7 @@ func (l *logWriter) copy(stream string, r io.Reader) {
 	br := bufio.NewReaderSize(r, maxLine)
 	for {
 		line, err := br.ReadSlice('\n')
-		if len(line) > 0 {
+		if len(line) > 0 && !l.off {
 			l.write(stream, line)
 		}
 		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {

@@ -76,6 +76,8 @@ func (p Policy) prepareLog(dir string, spec executor.Spec) (logSpec, error) {
 		limits = spec.Container.Log
 	}
 	switch {
+	case spec.Container != nil && spec.Container.NoLog:
+		return logSpec{Off: true}, nil
 	case p.Logs.Dir == "" && limits != model.LogLimits{}:
 		log.Dir = p.Containers.TaskDir(spec.ID)
 		if err := os.MkdirAll(log.Dir, 0o700); err != nil {

@@ -139,7 +139,7 @@ func serviceKeys() []key {
 		each("depends_on", key{shape: named, listed: true, note: "orders the deploy, not restarts", keys: rows(
 			plain("condition required"), pass("restart", "a service is replaced only if it changes itself"))}),
 		each("logging", key{shape: object, whole: forOtherDriver, keys: rows(
-			noted("driver", "json-file and local; none is refused, and others get a warning and have no effect"),
+			noted("driver", "json-file, local and none; others get a warning and have no effect"),
 			each("options", key{shape: pairs, note: "max-size and max-file"}))}),
 		nest("healthcheck", plain("disable interval timeout retries start_period start_interval"),
 			each("test", key{shape: texts, short: shortTest, whole: unlessEmpty, replaced: true})),

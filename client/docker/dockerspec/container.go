@@ -23,7 +23,8 @@ const checkTime = 30 * time.Second
 func (r *reader) container(t *model.TaskSpec, d swarm.ContainerSpec, log swarm.Driver) {
 	c := model.Container{
 		Entrypoint: texts(d.Command), Args: texts(d.Args), ReadOnly: d.ReadOnly, Init: value(d.Init),
-		Groups: texts(d.Groups), Log: r.log(log), HostAccess: r.profiles(value(d.Privileges)),
+		Groups: texts(d.Groups), Log: r.log(log), NoLog: log.Name == noLogDriver,
+		HostAccess: r.profiles(value(d.Privileges)),
 	}
 	t.Health, c.Check = r.health(value(d.Healthcheck))
 	switch {
@@ -143,10 +144,11 @@ func (r *reader) health(d container.HealthConfig) (*model.HealthCheck, model.Ima
 	}, model.ImageCheck{}
 }
 
+const noLogDriver = "none"
+
 func (r *reader) log(d swarm.Driver) (l model.LogLimits) {
 	const field = "TaskTemplate.LogDriver."
-	if d.Name == "none" {
-		r.lacks(true, field+"Name", `log driver "none": remove it, and limit the stored output with max-size`)
+	if d.Name == noLogDriver {
 		return l
 	}
 	if d.Name != "" && d.Name != "json-file" && d.Name != "local" {

@@ -72,6 +72,7 @@ func TestMeaning(t *testing.T) {
 		inside(`"Hostname":"{{index .Service.Labels \"a\"}}"`): func(s *spec) {
 			s.Task.Hostname, s.Task.Templates = `{{index .Service.Labels "a"}}`, true
 		},
+		task(`"LogDriver":{"Name":"none"}`): func(s *spec) { s.Task.Container.NoLog = true },
 		task(`"LogDriver":{"Options":{"max-size":"1m","max-file":"3"}}`): func(s *spec) {
 			s.Task.Container.Log = model.LogLimits{MaxSizeBytes: 1 << 20, MaxFiles: 3}
 		},

@@ -95,9 +95,9 @@ func TestAStoredSettingThatIsNowRefusedStopsNoUpdate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d.TaskTemplate.LogDriver = &swarm.Driver{Name: "none"}
+	d.TaskTemplate.ContainerSpec.Isolation = "hyperv"
 	if _, _, err := FromDocker(d, old); err == nil {
-		t.Error("an update may add the log driver none")
+		t.Error("an update may add an isolation")
 	}
 	old.DockerForm = Form(ServiceSpec{ServiceSpec: d}, old, model.ServiceSpec{})
 	if _, notes, err := FromDocker(ToDocker(old), old); err != nil || len(notes) != 1 {

@@ -94,7 +94,6 @@ func TestRefusalNamesTheFieldOfTheContainer(t *testing.T) {
 		onHost(`"Binds":["./a:/b"]`):                               "HostConfig.Binds",
 		onHost(`"CpusetCpus":"0"`):                                 "HostConfig.CpusetCpus",
 		onHost(`"BlkioDeviceWriteBps":[{"Path":"/a","Rate":1}]`):   "HostConfig.BlkioDeviceWriteBps",
-		onHost(`"LogConfig":{"Type":"none"}`):                      "HostConfig.LogConfig.Type",
 		onHost(`"Isolation":"hyperv"`):                             "HostConfig.Isolation",
 		onHost(`"MaskedPaths":[]`):                                 "HostConfig.MaskedPaths",
 		onHost(`"SecurityOpt":["seccomp={}"]`):                     "HostConfig.SecurityOpt",

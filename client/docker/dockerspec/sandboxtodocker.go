@@ -86,17 +86,18 @@ func withImageCheck(own, image *container.HealthConfig) *container.HealthConfig 
 
 func hostConfigTo(s model.SandboxSpec) *container.HostConfig {
 	t, d, c := s.Task, containerTo(s.Task), value(s.Task.Container)
+	log := value(logTo(c))
 	h := &container.HostConfig{
 		NetworkMode: container.NetworkMode(s.Mode.String()), PortBindings: PortsToDocker(s.Ports),
 		AutoRemove: s.AutoRemove, RestartPolicy: container.RestartPolicy{Name: container.RestartPolicyDisabled},
-		LogConfig: container.LogConfig{Type: "json-file", Config: map[string]string{}},
+		LogConfig: container.LogConfig{Type: cmp.Or(log.Name, "json-file"), Config: map[string]string{}},
 		CapAdd:    d.CapabilityAdd, CapDrop: d.CapabilityDrop, GroupAdd: d.Groups, Mounts: d.Mounts, Init: d.Init,
 		DNS: t.DNS.Servers, DNSSearch: t.DNS.Search, DNSOptions: t.DNS.Options, Sysctls: d.Sysctls,
 		ExtraHosts: each(t.Hosts, func(e model.HostEntry) string { return e.Name + ":" + e.Addr.String() }),
 		IpcMode:    container.IPCModePrivate, OomScoreAdj: t.OOMScoreAdj, ReadonlyRootfs: c.ReadOnly, Runtime: "runc",
 		ShmSize: int64(cmp.Or(c.ShmSizeBytes, 64<<20)),
 	}
-	maps.Copy(h.LogConfig.Config, value(logTo(c.Log)).Options)
+	maps.Copy(h.LogConfig.Config, log.Options)
 	limits := t.Resources.Limits
 	h.Memory, h.MemorySwap, h.NanoCPUs = int64(limits.MemoryBytes), int64(limits.MemoryBytes), int64(limits.NanoCPUs)
 	h.PidsLimit, h.Ulimits = unlessZero(pidsToDocker(limits)), d.Ulimits

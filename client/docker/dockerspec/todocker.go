@@ -64,7 +64,7 @@ func rolloutTo(c model.UpdateConfig) *swarm.UpdateConfig {
 func taskTo(t model.TaskSpec) swarm.TaskSpec {
 	limit, reserved, r, p := t.Resources.Limits, t.Resources.Reservations, t.Restart, t.Placement
 	return swarm.TaskSpec{
-		ContainerSpec: containerTo(t), LogDriver: logTo(value(t.Container).Log),
+		ContainerSpec: containerTo(t), LogDriver: logTo(value(t.Container)),
 		ForceUpdate: t.ForceUpdate, Runtime: swarm.RuntimeContainer,
 		Resources: &swarm.ResourceRequirements{
 			Limits: unlessZero(swarm.Limit{
@@ -151,7 +151,11 @@ func healthTo(own *model.HealthCheck, image model.ImageCheck) *container.HealthC
 	}
 }
 
-func logTo(l model.LogLimits) *swarm.Driver {
+func logTo(c model.Container) *swarm.Driver {
+	if c.NoLog {
+		return &swarm.Driver{Name: noLogDriver}
+	}
+	l := c.Log
 	if l == (model.LogLimits{}) {
 		return nil
 	}

@@ -61,7 +61,7 @@ func TestFlagsOfContainers(t *testing.T) {
 		{"--mount-add src=v,dst=/v,volume-driver=rexray", `"rexray" does not exist`},
 		{"--mount-add src=v,dst=/v,volume-subpath=a/../..", "within the volume"},
 		{"--device-add /dev/a:/b:x", "r, w and m"},
-		{"--log-driver syslog", "json-file or local"},
+		{"--log-driver syslog", "json-file, local or none"},
 		{"--log-opt tag=a", "max-size=SIZE or"},
 	} {
 		old := &model.Container{Image: "a:1", Groups: []string{"old"}, Check: model.ImageCheck{Retries: 9}}

@@ -4923,7 +4923,9 @@ type Container struct {
 	// The parts of its isolation that are lifted.
 	HostAccess *HostAccess `protobuf:"bytes,14,opt,name=host_access,json=hostAccess,proto3" json:"host_access,omitempty"`
 	// Names of the Container Device Interface, such as "nvidia.com/gpu=all". A task's node must offer them all.
-	CdiDevices    []string `protobuf:"bytes,15,rep,name=cdi_devices,json=cdiDevices,proto3" json:"cdi_devices,omitempty"`
+	CdiDevices []string `protobuf:"bytes,15,rep,name=cdi_devices,json=cdiDevices,proto3" json:"cdi_devices,omitempty"`
+	// Keep no output, as with Docker's log driver none. Attached clients still get it.
+	NoLog         bool `protobuf:"varint,16,opt,name=no_log,json=noLog,proto3" json:"no_log,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -5061,6 +5063,13 @@ func (x *Container) GetCdiDevices() []string {
 		return x.CdiDevices
 	}
 	return nil
+}
+
+func (x *Container) GetNoLog() bool {
+	if x != nil {
+		return x.NoLog
+	}
+	return false
 }
 
 // HostAccess has the parts of a container's isolation that are lifted.
@@ -10310,7 +10319,7 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\fmax_per_node\x18\x02 \x01(\rR\n" +
 	"maxPerNode\x12 \n" +
 	"\x06spread\x18\x03 \x03(\tB\b\x90\xb5\x18\x03\xa0\xb5\x18\x01R\x06spread\x12&\n" +
-	"\tplatforms\x18\x04 \x03(\tB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tplatforms\"\xec\x04\n" +
+	"\tplatforms\x18\x04 \x03(\tB\b\x90\xb5\x18\x04\xa0\xb5\x18\x01R\tplatforms\"\x89\x05\n" +
 	"\tContainer\x12\x14\n" +
 	"\x05image\x18\x01 \x01(\tR\x05image\x12+\n" +
 	"\x04pull\x18\x02 \x01(\x0e2\x17.swarmnet.v1.PullPolicyR\x04pull\x12$\n" +
@@ -10332,7 +10341,8 @@ const file_swarmnet_v1_objects_proto_rawDesc = "" +
 	"\vhost_access\x18\x0e \x01(\v2\x17.swarmnet.v1.HostAccessB\x04\x90\xb5\x18\x06R\n" +
 	"hostAccess\x12%\n" +
 	"\vcdi_devices\x18\x0f \x03(\tB\x04\x90\xb5\x18\x06R\n" +
-	"cdiDevices\"\x8c\x01\n" +
+	"cdiDevices\x12\x1b\n" +
+	"\x06no_log\x18\x10 \x01(\bB\x04\x90\xb5\x18\fR\x05noLog\"\x8c\x01\n" +
 	"\n" +
 	"HostAccess\x12\x1e\n" +
 	"\n" +

@@ -103,6 +103,7 @@ services:
   fixed: {image: x, networks: {lan: , b: {ipv4_address: 10.9.0.53, ipv6_address: 'fd09::53'}}}
   sidecar: {image: x, x-swarmnet: {network-mode: "service:sixth"}}
   alone: {image: x, network_mode: none}
+  quiet: {image: x, logging: {driver: none}}
   inactive: {image: x, profiles: [a]}
 networks:
   a:

@@ -153,7 +153,7 @@ var samples = strings.Fields(`true 7 0.5 7s 64m a=b 192.0.2.7 db:192.0.2.7 kill 
 	host seccomp=unconfined apparmor=a service:a
 	no-new-privileges spread=node.labels.a /a:size=1m,mode=7,uid=1,gid=1,exec,ro type=bind,source=/a,target=/b
 	target=2,ip=100.64.0.0/10 target=2,ip=0.0.0.0
-	name=a,published=1,target=2,protocol=udp,mode=host,ip=192.0.2.7 /a:/b:r max-size=1m max-file=3
+	name=a,published=1,target=2,protocol=udp,mode=host,ip=192.0.2.7 /a:/b:r max-size=1m max-file=3 none
 	src=a,dst=/b,volume-nocopy,volume-subpath=c,volume-label=d,volume-opt=type=e,volume-opt=device=f,volume-opt=o=g
 	type=bind,src=/a,dst=/b,bind-propagation=rslave,bind-create-src a,uid=1,gid=1,mode=7 a,env=B node.labels.a`)
 

@@ -163,11 +163,11 @@ func (d *draft) containerRows(l Lookups) []row {
 	program := func(name string) ([]string, error) { return []string{name}, nil }
 	groups := keyed(&c.Groups, func(name string) (string, error) { return name, nil }, strings.Clone, strings.Clone)
 	logOptions := each(func(option string) error { return parse.LogOption(&c.Log, option) })
-	logDriver := func(name string) (string, error) {
-		if name != "json-file" && name != "local" {
-			return "", errors.New("a node keeps the output in files: expected json-file or local")
+	turnsLogOff := func(driver string) (bool, error) {
+		if driver != "json-file" && driver != "local" && driver != "none" {
+			return false, errors.New("a node keeps the output in files: expected json-file, local or none")
 		}
-		return name, nil
+		return driver == "none", nil
 	}
 	return []row{
 		{run: "image", service: "image", value: converted(&c.Image, image), complete: l.Images,
@@ -186,8 +186,9 @@ func (d *draft) containerRows(l Lookups) []row {
 			rmHelp: "group to remove; repeatable"},
 		{run: "shm-size", service: "shm-size", value: parsed(&c.ShmSizeBytes, parse.Bytes), group: needsImage,
 			help: "`size` of /dev/shm; 0: 64m"},
-		{run: "log-driver", service: "log-driver", value: parsed(new(string), logDriver), group: needsImage,
-			complete: oneOf("json-file", "local"), help: "json-file or local; accepted for Docker compatibility"},
+		{run: "log-driver", service: "log-driver", value: parsed(&c.NoLog, turnsLogOff), group: needsImage,
+			complete: oneOf("json-file", "local", "none"),
+			help:     "none keeps no output; json-file and local both keep it on the node"},
 		{run: "log-opt", service: "log-opt", value: custom(nil, logOptions), group: needsImage,
 			complete: begins("max-size=", "max-file="),
 			help:     "max-size=SIZE of a log file, or max-file=NUMBER (with neither: 10 files of 5m); repeatable"},
