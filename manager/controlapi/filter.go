@@ -31,7 +31,8 @@ func prefixesOf(values []string) prefixes {
 
 // begin reports whether a text begins with one of the prefixes.
 func (p prefixes) begin(text string) bool {
-	return slices.ContainsFunc(p.lengths, func(n int) bool { return n <= len(text) && p.values[text[:n]] })
+	fitting, _ := slices.BinarySearch(p.lengths, len(text)+1)
+	return slices.ContainsFunc(p.lengths[:fitting], func(n int) bool { return p.values[text[:n]] })
 }
 
 func (p prefixes) match(text string) bool { return len(p.values) == 0 || p.begin(text) }

@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/internal/spec/limits"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -24,7 +26,8 @@ type selector struct {
 	subnets                  []netip.Prefix
 	secrets, owners          set[string]
 	ports                    set[uint32]
-	sources, sourceFolders   set[string] // sourceFolders are those above the paths among the sources
+	sources                  []string // of mounts, sorted, each as asFolder returns it
+	sourcePrefixes           prefixes // the same
 }
 
 type set[T comparable] map[T]bool
@@ -49,12 +52,15 @@ func newSelector(m *pb.Selector) (*selector, error) {
 	if m == nil {
 		return nil, nil
 	}
+	if err := limits.Selector(m).Check(); err != nil {
+		return nil, status.Errorf(codes.InvalidArgument, "any_of: %v", err)
+	}
 	s := &selector{
 		idPrefixes: prefixesOf(m.GetIdPrefixes()), namePrefixes: prefixesOf(lowered(m.GetNamePrefixes())),
 		names: setOf(lowered(m.GetNames())), labels: m.GetLabels(),
 		networks: setOf(m.GetNetworkIds()), ingress: m.GetIngress(),
 		secrets: setOf(m.GetSecretNames()), owners: setOf(m.GetSidecarsOf()), ports: setOf(m.GetPorts()),
-		sources: set[string]{}, sourceFolders: set[string]{},
+		sources: ordered.Map(m.GetMountSources(), asFolder),
 	}
 	for _, text := range m.GetSubnets() {
 		subnet, err := netip.ParsePrefix(text)
@@ -63,23 +69,13 @@ func newSelector(m *pb.Selector) (*selector, error) {
 		}
 		s.subnets = append(s.subnets, subnet)
 	}
-	for _, source := range m.GetMountSources() {
-		s.sources[path.Clean(source)] = true
-		for _, folder := range foldersAbove(source) {
-			s.sourceFolders[folder] = true
-		}
-	}
+	slices.Sort(s.sources)
+	s.sourcePrefixes = prefixesOf(s.sources)
 	return s, nil
 }
 
-// foldersAbove returns the folders that contain a path. The name of a volume has none.
-func foldersAbove(source string) (folders []string) {
-	for dir := path.Clean(source); path.IsAbs(dir) && dir != "/"; {
-		dir = path.Dir(dir)
-		folders = append(folders, dir)
-	}
-	return folders
-}
+// asFolder returns a path or the name of a volume with one slash at its end. So it begins all paths below it.
+func asFolder(source string) string { return strings.TrimSuffix(path.Clean(source), "/") + "/" }
 
 func (s *selector) identifies(id, name string) bool {
 	name = strings.ToLower(name)
@@ -120,9 +116,10 @@ func (s *selector) mount(m model.Mount) bool {
 	if len(s.sources) == 0 {
 		return false
 	}
-	source := path.Clean(m.Source)
-	isSource := func(folder string) bool { return s.sources[folder] }
-	return s.sources[source] || s.sourceFolders[source] || slices.ContainsFunc(foldersAbove(source), isSource)
+	source := asFolder(m.Source)
+	next, _ := slices.BinarySearch(s.sources, source)
+	containsSource := next < len(s.sources) && strings.HasPrefix(s.sources[next], source)
+	return containsSource || s.sourcePrefixes.begin(source)
 }
 
 // tasksIn returns the test for the tasks of a state.

@@ -139,7 +139,7 @@ func (s *Server) createWithCompanions(ctx context.Context, svc model.Service, re
 	for _, m := range req.GetCompanions() {
 		spec, err := wire.ServiceSpecFromProto(m)
 		if err == nil {
-			err = limits.Service(spec).CheckUpdate(limits.Sizes{})
+			err = limits.Service(spec).Check()
 		}
 		if err == nil { // otherwise it is refused when the client stores it
 			companions = append(companions, spec)

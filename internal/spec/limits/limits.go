@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/swarmnet/swarmnet/model"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
 const (
@@ -23,6 +24,10 @@ const (
 	maxPools        = 256
 	maxHosts        = 4096
 	maxCommandBytes = 2 << 20 // the usual ARG_MAX
+
+	// Each object of a list is compared with all labels and subnets of a selector.
+	maxSelectedLabels  = 1024
+	maxSelectedSubnets = 4096
 
 	maxConstraintBytes = 1 << 10 // of a floating address: every change of a node's assignments has them
 )
@@ -96,8 +101,31 @@ func task(t model.TaskSpec) Sizes {
 	for _, s := range slices.Concat(t.Command, t.Env) {
 		bytes += len(s) + 1
 	}
+	var paths []string
+	for _, m := range t.Mounts {
+		paths = append(paths, m.Source, m.Target)
+	}
+	for _, r := range t.Secrets {
+		paths = append(paths, r.Target)
+	}
 	return append(labels(t.Labels), size{"extra hosts", len(t.Hosts), maxHosts},
-		size{"bytes of command and environment", bytes, maxCommandBytes})
+		size{"bytes of command and environment", bytes, maxCommandBytes}, longestPath(paths))
+}
+
+// Selector returns the sizes of the any_of of a list. Its other values are looked up in constant time.
+func Selector(m *pb.Selector) Sizes {
+	return Sizes{
+		{"labels", len(m.GetLabels()), maxSelectedLabels}, {"subnets", len(m.GetSubnets()), maxSelectedSubnets},
+		longestPath(m.GetMountSources()),
+	}
+}
+
+func longestPath(paths []string) size {
+	longest := 0
+	for _, p := range paths {
+		longest = max(longest, len(p))
+	}
+	return size{"bytes in the path of a mount", longest, PathBytes}
 }
 
 func labels(m map[string]string) Sizes {
