@@ -3,6 +3,7 @@ package findings
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/swarmnet/swarmnet/doctor"
@@ -21,7 +22,7 @@ func (in Input) fix(s model.Service, t *model.Task, why model.Cause) string {
 	}
 	switch why.Code {
 	case model.CauseNotFound, model.CauseNotExecutable:
-		if commandBeginsWithFlag(t.Spec) {
+		if why.Subject == "" && runsFlag(t) {
 			return "its command begins with a flag: if that is meant for swarmnet, remove the service, " +
 				"and create it again with all flags before the image"
 		}
@@ -128,9 +129,10 @@ func (in Input) fix(s model.Service, t *model.Task, why model.Cause) string {
 	return ""
 }
 
-// commandBeginsWithFlag reports whether a container is given a flag where an image without an entrypoint expects a
-// program.
-func commandBeginsWithFlag(t model.TaskSpec) bool {
-	hasOnlyArgs := t.Container != nil && len(t.Command) == 0 && len(t.Container.Args) > 0
-	return hasOnlyArgs && strings.HasPrefix(t.Container.Args[0], "-")
+// runsFlag reports whether a container has failed to run a flag as its program. That happens if its image has no
+// entrypoint, and its arguments begin with a flag.
+func runsFlag(t *model.Task) bool {
+	c := t.Spec.Container
+	hasOnlyArgs := c != nil && len(t.Spec.Command) == 0 && len(c.Args) > 0
+	return hasOnlyArgs && strings.HasPrefix(c.Args[0], "-") && strings.Contains(t.Status.Err, strconv.Quote(c.Args[0]))
 }
