@@ -122,7 +122,7 @@ func (s State) attachable(ref string, env Env) (model.Network, error) {
 			continue
 		}
 		if !n.Spec.Attachable {
-			return n, refuse(Refused, "network %s of the cluster is for services: containers may join one made with `--attachable`", n.Spec.Name)
+			return n, refuse(Refused, "network %s is not attachable: run a service on it, or run `swarmnet network update --attachable %[1]s`", n.Spec.Name)
 		}
 		return n, nil
 	}

@@ -178,7 +178,7 @@ func rejected(r *state.Rejection) error {
 	case state.FailedPrecondition:
 		code = codes.FailedPrecondition
 	}
-	return r.Info.Status(code, r.Message)
+	return r.Info.Status(code, withAdvice(r))
 }
 
 func malformed(err error) error { return wire.Malformed(err) }

@@ -3,6 +3,7 @@ package stack
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net/netip"
 	"reflect"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
+	"github.com/swarmnet/swarmnet/internal/spec/portranges"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -216,6 +218,9 @@ func (p *Plan) checkPorts(planned map[string]*service) {
 			why := ""
 			for _, h := range others {
 				switch {
+				case h.until == nil && onMesh(h.port) && onMesh(port) && planned[strings.ToLower(h.name)] == nil:
+					why = fmt.Sprintf("is in use by service %s: choose another, or deploy without it, and move it with "+
+						"`swarmnet service update --publish-take %s %s`", h.name, portranges.Fold([]model.PortSpec{port})[0], s.Spec.Name)
 				case h.until == nil:
 					why = "is in use by service " + h.name + ": choose another"
 				case onMesh(h.port) && p.moves.isMoved(port, h.name, s):
