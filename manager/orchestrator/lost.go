@@ -151,16 +151,7 @@ func (s *servicePlanner) mayFinishRequests(t *model.Task) bool {
 // answersOnDataPath reports whether a connected manager gets answers to its probes of a node without a session.
 func (p *planner) answersOnDataPath(id model.NodeID) bool {
 	if p.answering == nil {
-		p.answering = map[string]bool{}
-		for n := range p.view.Nodes() {
-			// The paths of an outbound-only node say how it would reach the others, even dead ones.
-			if n.Status.State != model.NodeReady || n.Description.OutboundOnly {
-				continue
-			}
-			for _, path := range n.Paths {
-				p.answering[path.Node] = true
-			}
-		}
+		p.answering = p.view.AnsweringNodes()
 	}
 	return p.answering[p.node(id).Name()]
 }

@@ -131,3 +131,19 @@ func (r Shared) Secret(id model.SecretID) *model.Secret {
 func (r Shared) Lost(t *model.Task) bool {
 	return t.Status.State >= model.TaskAssigned && !t.Status.State.Terminal() && r.s.NodeDown(t.Node)
 }
+
+// AnsweringNodes returns the names of the nodes without a session that answer a connected manager's probes of the data
+// path.
+func (r Shared) AnsweringNodes() map[string]bool {
+	answering := map[string]bool{}
+	for n := range r.Nodes() {
+		// The paths of an outbound-only node say how it would reach the others, even dead ones.
+		if n.Status.State != model.NodeReady || n.Description.OutboundOnly {
+			continue
+		}
+		for _, path := range n.Paths {
+			answering[path.Node] = true
+		}
+	}
+	return answering
+}

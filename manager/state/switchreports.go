@@ -26,10 +26,15 @@ func (s *State) SwitchRevision() (revision uint64) {
 	return revision
 }
 
-// SwitchAwaits returns what keeps a network's packets from taking their new way, or "". Nodes that are down do not count.
+// SwitchAwaits returns what keeps a network's packets from taking their new way, or "". A node that is down counts
+// only while a task serves there.
 func (s *State) SwitchAwaits(n model.Network) string {
 	if !s.awaitsSwitch(n) {
 		return ""
+	}
+	if names := s.servingWithoutDaemon(n); len(names) > 0 {
+		return fmt.Sprintf("the daemon of node %s, whose tasks still serve and would be cut off: start it, switch that "+
+			"host off, or give the node up with `swarmnet node rm %s`", shortList(names), names[0])
 	}
 	spec := s.cluster.v.Spec
 	toTunnel := !n.Encrypted
@@ -68,6 +73,27 @@ func (s *State) SwitchAwaits(n model.Network) string {
 		return fmt.Sprintf("nodes %s to test UDP port %d", shortList(untested), port)
 	}
 	return ""
+}
+
+// servingWithoutDaemon returns the sorted names of the nodes that are down, but answer on the data path, and had a
+// running task on a network. They cannot follow a switch.
+func (s *State) servingWithoutDaemon(n model.Network) (names []string) {
+	view := s.Shared()
+	answering := view.AnsweringNodes()
+	if len(answering) == 0 {
+		return nil
+	}
+	for e := range s.EndpointsByNetwork(n.ID) {
+		t := view.Task(e.Task)
+		if t == nil || t.Status.State != model.TaskRunning || !view.Lost(t) {
+			continue
+		}
+		if name := view.Node(t.Node).Name(); answering[name] {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // mostCutOff returns the node that is cut from the most others, and these in order.
