@@ -162,7 +162,7 @@ func (u UpdateStatus) Settled() bool {
 // ServiceStatus is the progress of a service towards its current spec. It is computed and not stored.
 type ServiceStatus struct {
 	// Converged is set if each slot has a task of the current spec that is ready or has succeeded, no other task runs,
-	// no rollout is in progress, and all connected nodes have applied the service.
+	// no rollout is in progress, all connected nodes have applied the service, and each port is published on some node.
 	Converged bool
 	Running   uint32 // running tasks
 	Desired   uint32 // tasks that should run

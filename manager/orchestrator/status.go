@@ -10,8 +10,9 @@ import (
 	"github.com/swarmnet/swarmnet/model"
 )
 
-// A service has converged if its slots are done (done.go), and all connected nodes have applied it. A node answers for
-// a service if it has applied it, and nothing there blocks its virtual IPs or published ports.
+// A service has converged if its slots are done (done.go), all connected nodes have applied it, and each of its ports is
+// published on some node. A node answers for a service if it has applied it, and nothing there blocks its virtual IPs or
+// published ports.
 
 // maxProblems limits the problems in a status, because a service may have many thousand tasks.
 const maxProblems = 20
@@ -65,7 +66,7 @@ func (c *statusBuilder) build(nodes iter.Seq[*model.Node]) model.ServiceStatus {
 	done := c.countTasks()
 	serving := done && c.out.Running > 0 // without a running task, no node has to answer
 	applied := c.countNodes(nodes, serving)
-	c.out.Converged = done && (!serving || applied == c.out.Nodes)
+	c.out.Converged = done && (!serving || applied == c.out.Nodes && !c.hasPortOnNoNode(nodes))
 	return c.out
 }
 

@@ -2,6 +2,7 @@ package orchestrator
 
 import (
 	"fmt"
+	"net/netip"
 	"testing"
 	"time"
 
@@ -97,6 +98,8 @@ func TestStatusOfNodes(t *testing.T) {
 	noNetworks := model.PartFailure{Part: model.PartNetworks, Why: "no files"}
 	held := node("n2", 7)
 	held.Degraded = []model.DegradedPort{{Published: 80, Why: "port 80 is held"}, {Published: 81, Why: "port 81 is held"}}
+	resolved := node("n2", 7)
+	resolved.Degraded = []model.DegradedPort{{Published: 80, HostIP: netip.MustParseAddr("127.0.0.53"), Why: "port 80 is held"}}
 	down := node("n2", 0)
 	down.Status.State = model.NodeDown
 	tasks := []model.Task{
@@ -117,7 +120,9 @@ func TestStatusOfNodes(t *testing.T) {
 			"false 1/1 updated=1 nodes=0/1; n1: sandbox web.1.0123456789ab is not applied: busy!"},
 		{"networks, with and without a task", service(), []model.Node{node("n1", 6, noNetworks), node("n2", 6, noNetworks)},
 			"false 1/1 updated=1 nodes=0/2; n1: networks are not fully applied: no files!; n2: the node has not applied the service yet"},
-		{"a held port", service(port), []model.Node{held}, "true 1/1 updated=1 nodes=0/1; n2: port 80 is held: it is not published there!"},
+		{"a held port", service(port), []model.Node{node("n1", 7), held}, "true 1/1 updated=1 nodes=1/2; n2: port 80 is held: it is not published there!"},
+		{"held on all nodes", service(port), []model.Node{held, down}, "false 1/1 updated=1 nodes=0/1; n2: port 80 is held: it is not published there!"},
+		{"held only on loopback", service(port), []model.Node{resolved}, "true 1/1 updated=1 nodes=1/1; n2: port 80 is held: it is not published there!"},
 		{"another firewall", service(port), []model.Node{node("n1", 7, dropped)}, "true 1/1 updated=1 nodes=0/1; n1: another firewall is in the way of published ports: chain f drops it!"},
 		{"another firewall, no ports", service(), []model.Node{node("n1", 7, dropped)}, "true 1/1 updated=1 nodes=1/1"},
 	} {

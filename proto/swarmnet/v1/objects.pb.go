@@ -4191,7 +4191,7 @@ func (x *FinishedSlots) GetFailed() bool {
 type ServiceStatus struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The service has converged: each slot has a task of the current spec that is ready or has succeeded, no update or
-	// rollback is in progress, and answering is equal to nodes unless no task runs.
+	// rollback is in progress, all connected nodes have applied it, and each of its ports is published on some node.
 	Converged bool `protobuf:"varint,1,opt,name=converged,proto3" json:"converged,omitempty"`
 	// Number of running tasks. For an external service, the number of running sandboxes that have joined.
 	Running uint32 `protobuf:"varint,2,opt,name=running,proto3" json:"running,omitempty"`
