@@ -18,6 +18,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager"
@@ -307,8 +308,13 @@ func (s *localServer) Logs(req *pb.LogsRequest, stream grpc.ServerStreamingServe
 		return err
 	}
 	sb, err := s.findSandbox(a, req.GetTask())
-	if err != nil && status.Code(err) != codes.NotFound {
+	onlyTasks := rpcauth.Role(stream.Context()) == model.AdminOperator // as in ServiceLogs
+	if err != nil && (onlyTasks || status.Code(err) != codes.NotFound) {
 		return err
+	}
+	if onlyTasks && serviceOfTask(sb) == "" {
+		return status.Errorf(codes.PermissionDenied,
+			"%s is no task of a service, so its logs need the role admin: ask an admin for such a certificate", sb.Spec.Name)
 	}
 	id := cmp.Or(sb.ID, model.TaskID(req.GetTask())) // a task that is not listed may still have a log
 	sendHeaders(stream)

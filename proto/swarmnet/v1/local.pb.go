@@ -3762,7 +3762,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x15ReleaseSandboxRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"\x18\n" +
-	"\x16ReleaseSandboxResponse2\x8a\x1d\n" +
+	"\x16ReleaseSandboxResponse2\x8e\x1d\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
@@ -3802,8 +3802,8 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\aGetExec\x12\x16.swarmnet.v1.ObjectRef\x1a\x19.swarmnet.v1.PreparedExec\"\x05\x8a\xb5\x18\x01\x04\x12N\n" +
 	"\n" +
 	"ResizeExec\x12\x1e.swarmnet.v1.ResizeExecRequest\x1a\x19.swarmnet.v1.PreparedExec\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
-	"\x06Events\x12\x1a.swarmnet.v1.EventsRequest\x1a\x12.swarmnet.v1.Event\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01\x12@\n" +
-	"\x04Logs\x12\x18.swarmnet.v1.LogsRequest\x1a\x15.swarmnet.v1.LogChunk\"\x05\x8a\xb5\x18\x01\x040\x01\x12>\n" +
+	"\x06Events\x12\x1a.swarmnet.v1.EventsRequest\x1a\x12.swarmnet.v1.Event\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01\x12D\n" +
+	"\x04Logs\x12\x18.swarmnet.v1.LogsRequest\x1a\x15.swarmnet.v1.LogChunk\"\t\x8a\xb5\x18\x01\x04е\x18\x020\x01\x12>\n" +
 	"\bStatFile\x12\x14.swarmnet.v1.FileRef\x1a\x15.swarmnet.v1.FileStat\"\x05\x8a\xb5\x18\x01\x04\x12A\n" +
 	"\tReadFiles\x12\x14.swarmnet.v1.FileRef\x1a\x15.swarmnet.v1.TarChunk\"\x05\x8a\xb5\x18\x01\x040\x01\x12V\n" +
 	"\n" +

@@ -170,7 +170,7 @@ type LocalClient interface {
 	// Events streams the events of this node's own networks and sandboxes. They have no revisions. Every event after the
 	// headers is sent.
 	Events(ctx context.Context, in *EventsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[Event], error)
-	// Logs streams the output of a sandbox or a service's task.
+	// Logs streams the output of a sandbox or a service's task. That of a standalone sandbox needs the role admin.
 	Logs(ctx context.Context, in *LogsRequest, opts ...grpc.CallOption) (grpc.ServerStreamingClient[LogChunk], error)
 	// StatFile describes a file of a container, which need not run. Symbolic links are resolved inside the container.
 	StatFile(ctx context.Context, in *FileRef, opts ...grpc.CallOption) (*FileStat, error)
@@ -841,7 +841,7 @@ type LocalServer interface {
 	// Events streams the events of this node's own networks and sandboxes. They have no revisions. Every event after the
 	// headers is sent.
 	Events(*EventsRequest, grpc.ServerStreamingServer[Event]) error
-	// Logs streams the output of a sandbox or a service's task.
+	// Logs streams the output of a sandbox or a service's task. That of a standalone sandbox needs the role admin.
 	Logs(*LogsRequest, grpc.ServerStreamingServer[LogChunk]) error
 	// StatFile describes a file of a container, which need not run. Symbolic links are resolved inside the container.
 	StatFile(context.Context, *FileRef) (*FileStat, error)
