@@ -61,6 +61,19 @@ func (c convergence) trouble() string {
 	return ""
 }
 
+// obstacle returns the count with the problem that matters most.
+func (c convergence) obstacle() string {
+	if c.trouble() != "" || len(c.Status.Problems) == 0 {
+		return c.String()
+	}
+	first := c.Status.Problems[0]
+	line := c.count() + ": " + first.Reason
+	if first.NodeName != "" {
+		line += " (" + first.NodeName + ")"
+	}
+	return line
+}
+
 // pulling returns the progress of the first task that downloads its image.
 func (c convergence) pulling() string {
 	for _, p := range c.Status.Problems {

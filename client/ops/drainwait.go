@@ -28,6 +28,7 @@ type drainWait struct {
 	Drain
 	w        Waiting
 	members  memberNotes
+	stall    Stall
 	services map[model.ServiceID]*movingService
 }
 
@@ -40,11 +41,13 @@ type movingService struct {
 	underway bool                  // an awaited slot has a successor, so the drain does not just wait for its turn
 	// failing is the time of the first failure, and served that since which only nodes are awaited.
 	failing, served time.Time
-	restartDelay    time.Duration
+	service         Service // at the last look, like tasks
+	tasks           []model.Task
 }
 
 // WaitForDrain returns when a drained node is empty, and the successors of its tasks serve or have no node. It returns
-// an error if successors keep failing, or if the node is down with tasks that are waited for.
+// an error if successors keep failing, if the drain makes no progress or is called off, or if the node is down with tasks
+// that are waited for.
 func (c Client) WaitForDrain(ctx context.Context, before Drain, w Waiting) error {
 	d := drainWait{Drain: before, w: w, members: newMemberNotes(), services: map[model.ServiceID]*movingService{}}
 	d.follow(before.tasks)
@@ -81,10 +84,34 @@ func (c Client) WaitForDrain(ctx context.Context, before Drain, w Waiting) error
 			line += "; waiting for " + awaited[0]
 		}
 		w.Show(line)
+		if d.isStalled(ctx, c, line, left) {
+			return fmt.Errorf("the drain of node %s has made %s: %s; it continues, and `swarmnet node ps %[1]s` shows "+
+				"the tasks", d.ref, c.NoProgress(), line)
+		}
 		if !wake.Sleep(ctx, drainPeriod) {
 			return ctx.Err()
 		}
 	}
+}
+
+// isStalled reports whether the drain has had the same states for the client's limit, and no task is at work.
+func (d *drainWait) isStalled(ctx context.Context, c Client, state string, left []model.Task) bool {
+	now := time.Now()
+	overdue := d.stall.Observe(state, now) - c.Limit()
+	if overdue < 0 {
+		return false
+	}
+	final, _ := d.stall.isFinal(now, c.Limit(), func() (bool, error) {
+		for _, m := range d.services {
+			spec := m.service.Spec
+			if overdue < workLimit(spec.Task)+spec.DrainDelay && c.hasWork(ctx, m.service, m.tasks) {
+				return true, nil
+			}
+		}
+		stopsInTime := func(t model.Task) bool { return isStopping(t) && overdue < workLimit(t.Spec) }
+		return slices.ContainsFunc(c.withoutDownNodes(ctx, left), stopsInTime), nil
+	})
+	return final
 }
 
 // stillDraining returns the tasks that are left on the node, or the reason why they will not stop.
@@ -96,7 +123,7 @@ func (c Client) stillDraining(ctx context.Context, d Drain) ([]model.Task, error
 	left, err := c.tasksLeft(ctx, d.node)
 	waitedFor := func(t model.Task) bool { return t.Slot != 0 && t.OnNodeLoss() == model.NodeLossWait }
 	switch {
-	case err != nil || len(left) == 0:
+	case err != nil:
 		return nil, err
 	case n.GetSpec().GetAvailability() != pb.Availability_AVAILABILITY_DRAIN:
 		return nil, fmt.Errorf("the drain of node %s was called off: its availability has been changed", d.ref)
@@ -130,7 +157,7 @@ func (d *drainWait) awaits(ctx context.Context, c Client, id model.ServiceID) (s
 		return "", err
 	}
 	m := d.services[id]
-	m.restartDelay = s.Spec.Task.Restart.Delay
+	m.service, m.tasks = s, tasks
 	slot := d.unserved(m, tasks)
 	if slot == "" {
 		m.served = cmp.Or(m.served, time.Now())
@@ -200,7 +227,8 @@ func (m *movingService) isHeldUpBy(failed model.Task, tasks []model.Task) bool {
 		awaitsDelay := !t.NotBefore.IsZero() && !hasStarted
 		return succeeds(t) && !awaitsDelay
 	}
-	return m.restartDelay >= leastPatience && (followed || !m.underway) && !slices.ContainsFunc(tasks, restarted)
+	hasLongDelay := m.service.Spec.Task.Restart.Delay >= leastPatience
+	return hasLongDelay && (followed || !m.underway) && !slices.ContainsFunc(tasks, restarted)
 }
 
 // unserved returns the name of a followed slot whose successor is still to come, or "". It notes those without a node.

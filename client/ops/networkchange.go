@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -51,59 +52,86 @@ func (c Client) ChangeNetwork(ctx context.Context, n Network, edit func(*model.N
 	})
 }
 
-// networkPatience is how long a change of a network may wait for the same thing before a command gives up.
-const networkPatience = 2 * time.Minute
+// NetworkGoal is the result that a command expects from the change of a network.
+type NetworkGoal struct {
+	Network Network
+	// IsMet reports whether the network has the settings that the command has asked for.
+	IsMet func(model.Network) bool
+}
 
-// AwaitNetworks waits until all live nodes have followed the changes of some networks, or of all without ids. show gets
-// each reason for which they wait longer than a second.
-func (c Client) AwaitNetworks(ctx context.Context, show func(string), ids ...model.NetworkID) error {
+// AwaitNetworks waits until all live nodes have followed the changes of some networks, and then checks their goals.
+// show gets each reason for which they wait longer than a second.
+func (c Client) AwaitNetworks(ctx context.Context, show func(string), goals ...NetworkGoal) error {
+	ids := ordered.Map(goals, func(g NetworkGoal) model.NetworkID { return g.Network.ID })
+	networks, err := c.awaitChanges(ctx, show, ids)
+	if err != nil {
+		return err
+	}
+	for _, g := range goals {
+		at := slices.IndexFunc(networks, func(n Network) bool { return n.ID == g.Network.ID })
+		if at < 0 || !g.IsMet(networks[at].Network) {
+			return g.Network.Overtaken()
+		}
+	}
+	return nil
+}
+
+// Overtaken returns the error for a change of the network that another client has undone.
+func (n Network) Overtaken() error {
+	return fmt.Errorf("another client has changed network %s meanwhile: see `swarmnet network inspect %[1]s`", n.Spec.Name)
+}
+
+// AwaitEncryptAll is AwaitNetworks for a change of the cluster's Encryption.All.
+func (c Client) AwaitEncryptAll(ctx context.Context, show func(string), all bool) error {
+	if _, err := c.awaitChanges(ctx, show, nil); err != nil {
+		return err
+	}
 	control, err := c.control(ctx)
 	if err != nil {
 		return err
 	}
-	var why, shown string
-	since := time.Now()
-	for pause := 10 * time.Millisecond; ; pause = min(pause*3/2, 500*time.Millisecond) {
-		notes, err := changeNotes(ctx, control, ids)
-		switch {
-		case err != nil && !isUnanswered(err):
-			return err
-		case err != nil:
-			notes = []string{Message(err)}
-		case len(notes) == 0:
-			return nil
-		}
-		switch now := notes[0]; {
-		case now != why:
-			why, since = now, time.Now()
-		case time.Since(since) > networkPatience:
-			return fmt.Errorf("%s; it goes on by itself", why)
-		case time.Since(since) > time.Second && why != shown:
-			show(why)
-			shown = why
-		}
-		if !wake.Sleep(ctx, pause) {
-			return ctx.Err()
-		}
+	cluster, err := repeat(ctx, c, isUnanswered, func() (*pb.Cluster, error) {
+		return control.GetCluster(ctx, &pb.GetClusterRequest{})
+	})
+	if err == nil && cluster.GetSpec().GetEncryption().GetAll() != all {
+		return fmt.Errorf("another client has set --encrypt-all=%t meanwhile: see `swarmnet cluster info`", !all)
 	}
+	return err
 }
 
-// changeNotes returns the managers' notes for each of some networks that is changing.
-func changeNotes(ctx context.Context, control pb.ControlClient, ids []model.NetworkID) (notes []string, err error) {
+// awaitChanges returns some networks, or all without ids, as soon as none of them is changing.
+func (c Client) awaitChanges(ctx context.Context, show func(string), ids []model.NetworkID) ([]Network, error) {
+	control, err := c.control(ctx)
+	if err != nil {
+		return nil, err
+	}
 	var anyOf *pb.Selector
 	if len(ids) > 0 {
 		anyOf = Meaning(ids...)
 	}
-	networks, err := ClusterNetworks(ctx, control, anyOf)
-	if err != nil {
-		return nil, err
-	}
-	for _, n := range networks {
-		if n.Changing && (len(ids) == 0 || slices.Contains(ids, n.ID)) {
-			notes = append(notes, n.JoinedNotes())
+	var stall Stall
+	shown := ""
+	for pause := 10 * time.Millisecond; ; pause = min(pause*3/2, 500*time.Millisecond) {
+		networks, err := repeat(ctx, c, isUnanswered, func() ([]Network, error) { return ClusterNetworks(ctx, control, anyOf) })
+		at := slices.IndexFunc(networks, func(n Network) bool {
+			return n.Changing && (len(ids) == 0 || slices.Contains(ids, n.ID))
+		})
+		if err != nil || at < 0 {
+			return networks, err
+		}
+		why := networks[at].JoinedNotes()
+		// Each step of a change stores the network.
+		switch idle := stall.Observe(fmt.Sprint(why, networks[at].Meta.Updated), time.Now()); {
+		case idle > c.Limit():
+			return nil, fmt.Errorf("%s: %s; the change continues", c.NoProgress(), why)
+		case idle > time.Second && why != shown:
+			show(why)
+			shown = why
+		}
+		if !wake.Sleep(ctx, pause) {
+			return nil, ctx.Err()
 		}
 	}
-	return notes, nil
 }
 
 // JoinedNotes returns the managers' notes in one line. They say what a change of the network waits for.

@@ -4,6 +4,7 @@ package ops
 
 import (
 	"context"
+	"time"
 
 	"google.golang.org/grpc"
 
@@ -23,6 +24,8 @@ type Client struct {
 	Logins func(ctx context.Context, registry string) (model.Login, error)
 	// Retrying gets a line when a request has failed and will be repeated. It may be nil, or be called concurrently.
 	Retrying func(line string)
+	// Timeout is the time without progress after which a wait fails. 0 means DefaultTimeout, and gives a running job more.
+	Timeout time.Duration
 	// Companions, MoreMayFollow and InDeploy are those of pb.CreateServiceRequest.
 	Companions    []*pb.ServiceSpec
 	MoreMayFollow bool

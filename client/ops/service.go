@@ -130,6 +130,9 @@ type Change struct {
 	OnlySettings bool
 	// Unchanged is set if the command has stored nothing.
 	Unchanged bool
+
+	// isUndoneIn reports whether a later spec lacks the settings that the command has changed. It may be nil.
+	isUndoneIn func(model.ServiceSpec) bool
 }
 
 // ChangeService is EditService for a change that needs only the spec.
@@ -221,5 +224,6 @@ func (c Client) editServiceOnce(ctx context.Context, ref string, change func(*Se
 	now, err := wire.ServiceFromProto(m)
 	return Change{
 		Service: m, OnlySettings: release.SameRollout(s.Service, now), Unchanged: now.SpecVersion == s.SpecVersion,
+		isUndoneIn: undoneCheck(was, wire.ServiceSpecToProto(now.Spec)),
 	}, err
 }

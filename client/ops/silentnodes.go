@@ -47,8 +47,8 @@ func (w *serviceWait) awaitNodeVerdict(ctx context.Context, id model.NodeID) {
 }
 
 // withoutDownNodes leaves out the tasks on nodes that are down. A global service keeps them, but they make no progress.
-func (w *serviceWait) withoutDownNodes(ctx context.Context, tasks []model.Task) []model.Task {
-	nodes, _ := w.client.Nodes(ctx) // without an answer, all tasks stay
+func (c Client) withoutDownNodes(ctx context.Context, tasks []model.Task) []model.Task {
+	nodes, _ := c.Nodes(ctx) // without an answer, all tasks stay
 	down := map[model.NodeID]bool{}
 	for _, n := range nodes {
 		down[n.ID] = n.Status.State == model.NodeDown

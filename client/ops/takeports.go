@@ -12,12 +12,8 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-const (
-	// quietHandover is how long a wait for the nodes goes without naming them.
-	quietHandover = time.Second
-	// handoverTimeout bounds that wait. It outlasts model.DaemonStopWait, after which a stopped daemon's node is down.
-	handoverTimeout = 2 * time.Minute
-)
+// quietHandover is how long a wait for the nodes goes without naming them.
+const quietHandover = time.Second
 
 // TakePorts hands ports of the routing mesh over to a service. AwaitPorts waits for the nodes.
 func (c Client) TakePorts(ctx context.Context, ref string, ports []model.PortSpec) (Change, error) {
@@ -30,12 +26,33 @@ func (c Client) TakePorts(ctx context.Context, ref string, ports []model.PortSpe
 		return Change{}, err
 	}
 	m, err := control.TakePorts(ctx, &pb.TakePortsRequest{Ref: ref, Ports: wire.PortSpecsToProto(spec.Ports)})
-	return Change{Service: m, OnlySettings: true}, err
+	lacksPorts := func(now model.ServiceSpec) bool { return !hasPorts(now, spec.Ports) }
+	return Change{Service: m, OnlySettings: true, isUndoneIn: lacksPorts}, err
 }
 
-// AwaitPorts waits until every node has applied a handover, or is down. A disconnected node counts, because its data path
-// may still lead clients to the former owner. note gets a line whenever other nodes are awaited.
-func (c Client) AwaitPorts(ctx context.Context, taken Change, note func(line string)) error {
+// AwaitPorts waits until every node has applied some handovers, or is down, and checks that the services still have
+// their ports. A disconnected node counts, because its data path may still lead clients to the former owner. note gets a
+// line whenever other nodes are awaited.
+func (c Client) AwaitPorts(ctx context.Context, note func(line string), handovers ...Change) error {
+	for _, taken := range handovers {
+		if err := c.awaitHandover(ctx, taken, note); err != nil {
+			return err
+		}
+	}
+	for _, taken := range handovers {
+		s, err := poll(ctx, c, c.Service, taken.GetId())
+		if err != nil {
+			return err
+		}
+		if taken.isUndoneIn(s.Spec) {
+			return fmt.Errorf("another client has taken a port from service %s meanwhile: see `swarmnet service ls`", s.Spec.Name)
+		}
+	}
+	return nil
+}
+
+func (c Client) awaitHandover(ctx context.Context, taken Change, note func(line string)) error {
+	var stall Stall
 	began, noted := time.Now(), ""
 	for pause := 50 * time.Millisecond; ; pause = min(2*pause, retryPeriod) { // the list of a large cluster is long
 		nodes, err := repeat(ctx, c, isUnanswered, func() ([]Node, error) { return c.Nodes(ctx) })
@@ -43,13 +60,13 @@ func (c Client) AwaitPorts(ctx context.Context, taken Change, note func(line str
 			return err
 		}
 		awaited := nodesBehind(nodes, taken.GetMeta().GetUpdated())
-		switch waited := time.Since(began); {
+		switch {
 		case awaited == "":
 			return nil
-		case waited > handoverTimeout:
-			return fmt.Errorf("service %s has its ports, but these nodes have not followed yet: %s; "+
-				"`swarmnet diff NODE` shows what is missing", taken.GetSpec().GetName(), awaited)
-		case waited > quietHandover && awaited != noted:
+		case stall.Observe(awaited, time.Now()) > c.Limit():
+			return fmt.Errorf("%s: service %s has its ports, but these nodes have not followed yet: %s; "+
+				"`swarmnet diff NODE` shows what is missing", c.NoProgress(), taken.GetSpec().GetName(), awaited)
+		case time.Since(began) > quietHandover && awaited != noted:
 			note("waiting for these nodes to move the ports: " + awaited)
 			noted = awaited
 		}

@@ -36,7 +36,8 @@ type Waiting struct {
 }
 
 // WaitForService returns when the release of a change is done, and its tasks have run for the verify period. It returns
-// an error if the release has failed or was overtaken, or if a node reports that it cannot serve the service.
+// an error if the release has failed, was overtaken or makes no progress, or if a node reports that it cannot serve the
+// service.
 func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) error {
 	err := c.waitForService(ctx, changed, w)
 	if !isUnanswered(err) {
@@ -48,6 +49,11 @@ func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) e
 	return status.ErrorProto(unanswered)
 }
 
+// StrandedError ends the wait for an unchanged service that has run, and whose slots all wait for a node now.
+type StrandedError struct{ Service, Reason string }
+
+func (e StrandedError) Error() string { return "service " + e.Service + " does not run: " + e.Reason }
+
 // serviceWait is the state of WaitForService.
 type serviceWait struct {
 	Waiting
@@ -58,6 +64,7 @@ type serviceWait struct {
 	service follow.Service
 
 	hope    patience
+	stall   Stall
 	advice  adviser
 	members memberNotes
 
@@ -113,6 +120,10 @@ func (w *serviceWait) next(ctx context.Context, limit time.Duration) (s Service,
 
 // judge returns the state of the release. A change of the service's settings alone is content with any release.
 func (w *serviceWait) judge(s Service) release.Verdict {
+	rolledBack := release.RollsBack(s.Update) && !release.SameRollout(w.asked, s.Service)
+	if w.changed.isUndoneIn != nil && w.changed.isUndoneIn(s.Spec) && !rolledBack {
+		return release.OvertakenVerdict(s.Spec.Name)
+	}
 	if w.changed.OnlySettings {
 		return release.Judge(s.Service, s.Service, s.Status)
 	}
@@ -145,6 +156,11 @@ func (w *serviceWait) step(ctx context.Context) (over bool, err error) {
 		return w.finish(ctx, s, "service converged", state.nodeProblems(true))
 	case state.updatedWithoutAbsent(w.changed):
 		return w.finish(ctx, s, "service updated; "+state.count(), state.reasons())
+	case w.isStranded(ctx, s):
+		if s.Status.Running == 0 {
+			return true, StrandedError{s.Spec.Name, strings.Join(state.reasons(), "; ")}
+		}
+		return w.finish(ctx, s, state.count(), state.reasons())
 	case !state.awaitsNodes():
 		w.tasksDoneAt = time.Time{}
 	case w.tasksDoneAt.IsZero():
@@ -153,7 +169,20 @@ func (w *serviceWait) step(ctx context.Context) (over bool, err error) {
 		return w.finishWithoutNodes(ctx, s)
 	}
 	w.showProgress(ctx, s)
-	return false, w.giveUp(ctx, s)
+	if err := w.giveUp(ctx, s); err != nil {
+		return true, err
+	}
+	return false, w.checkProgress(ctx, s)
+}
+
+// isStranded reports whether neither this command nor an earlier one has left anything to wait for, although some slots
+// have no node.
+func (w *serviceWait) isStranded(ctx context.Context, s Service) bool {
+	if !w.changed.Unchanged || !release.LacksOnlyNodes(s.Service, s.Status) {
+		return false
+	}
+	tasks, err := w.tasks(ctx) // the next step reports lost managers
+	return err == nil && release.HasRun(s.Service, s.Status, tasks)
 }
 
 // finish verifies the tasks. If they keep running, it ends the wait with a result and its notes.
@@ -166,6 +195,7 @@ func (w *serviceWait) finish(ctx context.Context, s Service, result string, note
 	}
 	if steady, err := w.verify(ctx, s); !steady {
 		w.tasksDoneAt = time.Time{}
+		w.stall.restart(time.Now())
 		return false, err
 	}
 	if unserved != nil && w.Verify > 0 { // a slow program may listen by now
@@ -245,7 +275,7 @@ func (w *serviceWait) giveUp(ctx context.Context, s Service) error {
 		return err
 	case final && slices.ContainsFunc(tasks, startedAndFailed):
 		return w.failure(ctx, s, "service "+name+" does not keep running")
-	case !exhausted, !w.hope.keepsFailing() && slices.ContainsFunc(w.withoutDownNodes(ctx, tasks), w.mayYetStart):
+	case !exhausted, !w.hope.keepsFailing() && slices.ContainsFunc(w.client.withoutDownNodes(ctx, tasks), w.mayYetStart):
 		return nil
 	case final:
 		return fmt.Errorf("%w; `swarmnet service update --force %s` starts it again",

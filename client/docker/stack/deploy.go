@@ -121,6 +121,7 @@ type deployment struct {
 	slots         chan struct{} // has an item for each service that is being stored
 	stored, ready map[*service]*event
 	awaited       map[*service]bool // others wait until it is ready
+	stranded      sync.Map          // has the services that await has not waited for
 	releases      releases
 }
 
@@ -190,6 +191,9 @@ func (d *deployment) deploy(ctx context.Context, s *service) error {
 			}
 		}
 		<-e.done
+		if err := d.checkHealthy(s, n); err != nil && changes {
+			return err
+		}
 		switch {
 		case e.ok || n.Optional:
 		case changes:

@@ -131,11 +131,11 @@ type handover struct {
 	writes writes
 }
 
-// awaitHandover waits until the tasks of a removed service have stopped. It needs no timeout: each task ends, or its
-// node is declared down.
+// awaitHandover waits until the tasks of a removed service have stopped, or their nodes are down.
 func (d *deployment) awaitHandover(ctx context.Context, s *service, h handover) error {
 	name, volume := h.writes.name()
 	seen := map[model.TaskID]model.Task{}
+	began := time.Now()
 	for tasks := h.from.tasks; ; time.Sleep(pollPeriod) {
 		for _, t := range tasks {
 			seen[t.ID] = t
@@ -147,6 +147,10 @@ func (d *deployment) awaitHandover(ctx context.Context, s *service, h handover) 
 		tasks = only(all, unfinished)
 		if len(tasks) == 0 {
 			break
+		}
+		if areOverdue(d.client, tasks, began) {
+			return fmt.Errorf("%s: task %s has not stopped writing to %s: see `swarmnet doctor`, and deploy again",
+				d.client.NoProgress(), tasks[0].ShortName(), name)
 		}
 		d.Show(s.Spec.Name, fmt.Sprintf("waiting for %s to stop writing to %s", h.from.name, name))
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/protections"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -82,22 +83,29 @@ func (p *Plan) settingSteps(ctx context.Context) (before, after []step) {
 	return before, after
 }
 
-// awaitNetworks waits until the nodes have followed the networks that pick accepts.
-func (p *Plan) awaitNetworks(ctx context.Context, to Progress, pick func(networkChange) bool) error {
-	var ids []model.NetworkID
-	for _, n := range only(p.changing, pick) {
-		ids = append(ids, n.network.ID)
-	}
-	if len(ids) == 0 || to.Detach {
+// goal returns the settings that the nodes must follow. If the network is still to be closed, it leaves that out.
+func (n networkChange) goal(isClosed bool) ops.NetworkGoal {
+	return ops.NetworkGoal{Network: n.network, IsMet: func(now model.Network) bool {
+		has := now.Spec
+		want, _ := protections.KeepNetwork(n.want, has, n.spelled)
+		closesLater := n.closes() && !isClosed
+		return has.Encrypted == want.Encrypted && has.Attachable == want.Attachable &&
+			has.WantedMTU() == want.WantedMTU() && (has.Internal == want.Internal || closesLater)
+	}}
+}
+
+func (p *Plan) awaitNetworks(ctx context.Context, to Progress, goals []ops.NetworkGoal) error {
+	if len(goals) == 0 || to.Detach {
 		return nil
 	}
-	return p.client.AwaitNetworks(ctx, to.Note, ids...)
+	return p.client.AwaitNetworks(ctx, to.Note, goals...)
 }
 
 // awaitSettings lets the services start on networks that have their new settings. It leaves out a network that an
 // earlier deploy is still closing, because that may wait for the services.
 func (p *Plan) awaitSettings(ctx context.Context, to Progress) error {
-	return p.awaitNetworks(ctx, to, func(n networkChange) bool { return !n.network.Closing })
+	open := only(p.changing, func(n networkChange) bool { return !n.network.Closing })
+	return p.awaitNetworks(ctx, to, ordered.Map(open, func(n networkChange) ops.NetworkGoal { return n.goal(false) }))
 }
 
 // closeNetworks makes networks internal, and waits for all changes of networks to end.
@@ -106,5 +114,5 @@ func (p *Plan) closeNetworks(ctx context.Context, to Progress) error {
 	if err := p.takeSteps(steps, to); err != nil {
 		return err
 	}
-	return p.awaitNetworks(ctx, to, func(n networkChange) bool { return n.closes() || n.network.Closing })
+	return p.awaitNetworks(ctx, to, ordered.Map(p.changing, func(n networkChange) ops.NetworkGoal { return n.goal(true) }))
 }

@@ -272,8 +272,8 @@ func (p *Plan) afterMoves() []*service {
 	})
 }
 
-// takePorts moves all ports of each taker at once. It returns the last change.
-func (p *Plan) takePorts(ctx context.Context, c ops.Client, begin func(Change)) (last ops.Change, err error) {
+// takePorts moves all ports of each taker at once. It returns these changes.
+func (p *Plan) takePorts(ctx context.Context, c ops.Client, begin func(Change)) (changes []ops.Change, _ error) {
 	for _, s := range p.services {
 		var ports []model.PortSpec
 		for _, m := range only(p.moves.list, func(m portMove) bool { return m.taker == s }) {
@@ -285,11 +285,13 @@ func (p *Plan) takePorts(ctx context.Context, c ops.Client, begin func(Change)) 
 		if len(ports) == 0 {
 			continue
 		}
-		if last, err = c.TakePorts(ctx, s.Spec.Name, ports); err != nil {
-			return last, explained("move ports to service "+s.Spec.Name, err)
+		taken, err := c.TakePorts(ctx, s.Spec.Name, ports)
+		if err != nil {
+			return nil, explained("move ports to service "+s.Spec.Name, err)
 		}
+		changes = append(changes, taken)
 	}
-	return last, nil
+	return changes, nil
 }
 
 // tryLaterStages makes the calls of the second and third stage, for ops.Client.Check.
@@ -325,7 +327,7 @@ func (p *Plan) deployInStages(ctx context.Context, to Progress) error {
 	}
 	taken, err := p.takePorts(ctx, p.client, to.Begin)
 	if err == nil && !to.Detach {
-		err = p.client.AwaitPorts(ctx, taken, to.Note)
+		err = p.client.AwaitPorts(ctx, to.Note, taken...)
 	}
 	if err == nil {
 		err = p.pruned(true).removeServices(ctx, p.client, to.Begin)

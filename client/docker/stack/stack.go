@@ -22,8 +22,6 @@ import (
 const (
 	// pollPeriod is the interval between two readings of tasks that are to end.
 	pollPeriod = 200 * time.Millisecond
-	// stopPatience is how long tasks may need beyond their grace period, until a removal fails.
-	stopPatience = 30 * time.Second
 	// quietStop is how long a removal waits for a task with a long grace period before it says so.
 	quietStop = 3 * time.Second
 )

@@ -70,8 +70,7 @@ func awaitNoTask(ctx context.Context, c ops.Client, id model.ServiceID, began ti
 		if err != nil || len(tasks) == 0 {
 			return unlessGone(err)
 		}
-		inTime := func(t model.Task) bool { return time.Since(began) < t.Spec.StopGracePeriod+stopPatience }
-		if !slices.ContainsFunc(tasks, inTime) {
+		if areOverdue(c, tasks, began) {
 			return overdue(ctx, c, tasks)
 		}
 		slow := slices.IndexFunc(tasks, hasLongGrace)
@@ -86,6 +85,13 @@ func awaitNoTask(ctx context.Context, c ops.Client, id model.ServiceID, began ti
 	}
 }
 
+// areOverdue reports whether all tasks have had their time to stop, and the client's limit beyond that.
+func areOverdue(c ops.Client, tasks []model.Task, began time.Time) bool {
+	return !slices.ContainsFunc(tasks, func(t model.Task) bool {
+		return time.Since(began) < t.Spec.NodeLoss.FenceAfter+t.Spec.StopGracePeriod+c.Limit()
+	})
+}
+
 func hasLongGrace(t model.Task) bool {
 	return t.Spec.StopGracePeriod > model.DefaultStopGracePeriod
 }
@@ -95,8 +101,8 @@ func overdue(ctx context.Context, c ops.Client, tasks []model.Task) error {
 	down, err := downNodes(ctx, c)
 	for _, t := range tasks {
 		if err == nil && down[t.Node] == "" {
-			return fmt.Errorf("task %s has not stopped: see `swarmnet doctor`, and run the command again",
-				t.ShortName())
+			return fmt.Errorf("%s: task %s has not stopped: see `swarmnet doctor`, and run the command again",
+				c.NoProgress(), t.ShortName())
 		}
 	}
 	return err

@@ -25,7 +25,7 @@ func (a *app) clusterCACmd() *cobra.Command {
 	)
 	cmd := &cobra.Command{Use: "ca", Short: "Show or replace the cluster's root certificate", Args: exactly()}
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		for _, name := range []string{"ca-cert", "ca-key", "detach"} {
+		for _, name := range []string{"ca-cert", "ca-key", "detach", "timeout"} {
 			if !rotate && cmd.Flags().Changed(name) {
 				return usagef("--%s needs --rotate", name)
 			}
@@ -65,6 +65,7 @@ func (a *app) clusterCACmd() *cobra.Command {
 	fl := cmd.Flags()
 	fl.BoolVar(&rotate, "rotate", false, "replace the root, the certificates of all nodes and the join tokens")
 	fl.BoolVarP(&w.detach, "detach", "d", false, "do not wait for the nodes")
+	a.addTimeoutFlag(cmd)
 	fl.BoolVarP(&w.quiet, "quiet", "q", false, "show no progress")
 	fl.BoolVar(&pretty, "pretty", false, "describe the root and its rotation instead of printing it")
 	fl.StringVar(&format, "format", "", "json, or a Go template")

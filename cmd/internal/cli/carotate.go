@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/client/ops"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -76,6 +77,7 @@ func (a *app) beginRotation(ctx context.Context, root rootFlags) (endStage uint3
 
 // awaitRoot shows the progress of a rotation until done returns true. It outlasts an election or a manager's restart.
 func (a *app) awaitRoot(ctx context.Context, p *progress, done func(rootStatus) bool) (rootStatus, error) {
+	var stall ops.Stall
 	answered := time.Now()
 	for pause := pollPeriod; ; pause = min(pause+pause/4, time.Second) {
 		s, err := a.rootStatus(ctx)
@@ -84,6 +86,9 @@ func (a *app) awaitRoot(ctx context.Context, p *progress, done func(rootStatus) 
 			p.show(s.progress())
 			if done(s) {
 				return s, nil
+			}
+			if stall.Observe(s.progress(), answered) > a.ops().Limit() {
+				return s, errors.New(a.ops().NoProgress() + ": " + s.progress())
 			}
 		} else if status.Code(err) != codes.Unavailable || time.Since(answered) > leastPatience {
 			return s, err

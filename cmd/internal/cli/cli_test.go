@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -94,9 +95,11 @@ func TestReport(t *testing.T) {
 		{exitError{errors.New("a"), 125}, 125, "Error: a\n"},
 		{status.Error(codes.NotFound, "no network x"), 1, "Error: no network x\n"},
 		{status.Error(codes.Canceled, "context canceled"), 1, "Error: interrupted\n"},
+		{errors.New("ci has the role read-only, and Local/Logs needs the role operator"), 1,
+			"Error: ci has the role read-only, and `logs` needs the role operator\n"},
 	} {
 		var b bytes.Buffer
-		if code := report(&b, c.err); code != c.code || b.String() != c.text {
+		if code := report(&b, &cobra.Command{Use: "logs"}, c.err); code != c.code || b.String() != c.text {
 			t.Errorf("%v: %d %q, want %d %q", c.err, code, b.String(), c.code, c.text)
 		}
 	}

@@ -321,7 +321,7 @@ func (a *app) clusterUpdateCmd() *cobra.Command {
 			}
 		}
 		if cmd.Flags().Changed("encrypt-all") {
-			if err := a.ops().AwaitNetworks(cmd.Context(), func(line string) { a.note(line) }); err != nil {
+			if err := a.ops().AwaitEncryptAll(cmd.Context(), a.note, encryption.all); err != nil {
 				return err
 			}
 		}
@@ -330,5 +330,6 @@ func (a *app) clusterUpdateCmd() *cobra.Command {
 	}}
 	f.add(cmd)
 	encryption.add(cmd)
+	a.addTimeoutFlag(cmd)
 	return cmd
 }

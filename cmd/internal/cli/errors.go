@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math/big"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -25,6 +26,16 @@ func explain(err error) string {
 		return ops.Message(err) + " (" + flag + ")"
 	}
 	return ops.Message(err)
+}
+
+// withCommand replaces the name of a gRPC method in the refusal of a role by the command that the user has typed.
+func withCommand(text string, cmd *cobra.Command) string {
+	const needs = " needs the role "
+	if !strings.Contains(text, needs) {
+		return text
+	}
+	method := regexp.MustCompile(`\b[A-Z]\w*/[A-Z]\w*` + needs)
+	return method.ReplaceAllLiteralString(text, "`"+cmd.CommandPath()+"`"+needs)
 }
 
 // flagError explains an error in the flags, and suggests a flag with a similar name.

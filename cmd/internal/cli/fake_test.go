@@ -134,7 +134,8 @@ func (s session) run(args []string, stdin string) string {
 	root.SetArgs(append([]string{"--host", s.host}, args...))
 	root.SetOut(&out)
 	root.SetErr(&errs)
-	code := report(&errs, root.ExecuteContext(context.Background()))
+	cmd, err := root.ExecuteContextC(context.Background())
+	code := report(&errs, cmd, err)
 	if a.conn != nil {
 		a.conn.Close()
 	}

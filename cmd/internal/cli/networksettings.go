@@ -69,6 +69,16 @@ func (f *settingFlags) apply(s *model.NetworkSpec) error {
 	return err
 }
 
+// areMetBy reports whether a network has the settings that the nodes had to follow. Labels need no node.
+func (f *settingFlags) areMetBy(n model.Network) bool {
+	want := n.Spec
+	_ = f.applyOptions(&want) // apply has accepted them
+	has := func(flag string, asked, is bool) bool { return !f.given(flag) || asked == is }
+	return has("encrypted", f.encrypted, n.Spec.Encrypted) && has("encrypted", f.encrypted, n.Encrypted) &&
+		has("internal", f.internal, n.Spec.Internal) && has("attachable", f.attachable, n.Spec.Attachable) &&
+		maps.Equal(want.Options, n.Spec.Options)
+}
+
 func (f *settingFlags) applyOptions(s *model.NetworkSpec) error {
 	given, err := parse.Labels("opt", f.opts)
 	if err != nil {

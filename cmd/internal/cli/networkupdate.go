@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -75,6 +76,7 @@ them. Adding the subnet again opens it.`,
 	fl.StringArrayVar(&f.ranges, "ip-range", nil, "part of a new subnet to allocate addresses from")
 	fl.StringArrayVar(&f.aux, "aux-address", nil, "NAME=ADDRESS in a new subnet that is never allocated")
 	fl.BoolVarP(&detach, "detach", "d", false, "do not wait for the nodes")
+	a.addTimeoutFlag(cmd)
 	a.mustCompleteFlag(cmd, "subnet-add", completeValues(freeIPv4, freeIPv6))
 	a.mustCompleteFlag(cmd, "subnet-rm", a.completeSubnets)
 	return cmd
@@ -156,7 +158,7 @@ func (a *app) updateNetwork(ctx context.Context, ref string, f *settingFlags, su
 	if detach {
 		return nil
 	}
-	return a.ops().AwaitNetworks(ctx, func(line string) { a.note(line) }, was.ID)
+	return a.ops().AwaitNetworks(ctx, a.note, ops.NetworkGoal{Network: was, IsMet: f.areMetBy})
 }
 
 // takeFirstIPv6 takes the subnets with which a network gains IPv6 out of a change. Without a named one, it gets a free one.
@@ -181,9 +183,13 @@ func (a *app) changeSubnets(ctx context.Context, was ops.Network, change model.S
 	if err != nil {
 		return err
 	}
+	asked, changed := slices.Clone(added.Subnets), slices.Clone(change.Remove)
 	added.Subnets = slices.DeleteFunc(added.Subnets, func(s model.Subnet) bool { return !s.Adding })
+	for _, sub := range added.Subnets {
+		changed = append(changed, sub.Prefix)
+	}
 	a.noteClashes(ctx, added)
-	patience := leastPatience
+	patience := a.ops().Limit()
 	if detach {
 		patience = 0
 	}
@@ -202,11 +208,22 @@ func (a *app) changeSubnets(ctx context.Context, was ops.Network, change model.S
 		}
 	}
 	a.notes(slices.Concat(n.Notes(), n.NearlyFull()))
-	if n.AddsSubnet() && !detach {
-		return fmt.Errorf("the nodes have not learnt the subnet in %v: it opens by itself when they have, or are down",
-			patience)
+	switch {
+	case detach:
+	case n.AddsSubnet():
+		return fmt.Errorf("%s: the nodes have not learnt the subnet; it opens by itself when they have, or are down",
+			a.ops().NoProgress())
+	case !slices.Equal(openSubnets(n.Subnets, changed), openSubnets(asked, changed)):
+		return was.Overtaken()
 	}
 	return nil
+}
+
+// openSubnets returns those of some prefixes that are subnets, and not closed.
+func openSubnets(subnets []model.Subnet, prefixes []netip.Prefix) []netip.Prefix {
+	return slices.DeleteFunc(slices.Clone(prefixes), func(p netip.Prefix) bool {
+		return !slices.ContainsFunc(subnets, func(s model.Subnet) bool { return s.Prefix == p && !s.Removing })
+	})
 }
 
 // completeSubnets completes the subnets of the network that the command names, or else of all overlay networks.

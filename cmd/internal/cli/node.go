@@ -76,6 +76,9 @@ func (a *app) nodeUpdateCmd() *cobra.Command {
 		if dryRun && (!drains || wait) {
 			return usagef("--dry-run requires --availability drain, without --wait")
 		}
+		if a.timeout != 0 && !wait {
+			return usagef("--timeout requires --wait")
+		}
 		var drain ops.Drain
 		if drains {
 			drain, err = a.ops().PreviewDrain(cmd.Context(), args[0])
@@ -114,6 +117,7 @@ func (a *app) nodeUpdateCmd() *cobra.Command {
 		return a.followDrain(cmd.Context(), drain, wait)
 	}}
 	cmd.Flags().BoolVar(&wait, "wait", false, "with --availability drain: return when the tasks' successors serve")
+	a.addTimeoutFlag(cmd)
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "with --availability drain: only list where the tasks would go")
 	cmd.Flags().StringVar(&availability, "availability", "", "active, pause (no new tasks) or drain (no tasks)")
 	cmd.Flags().StringVar(&role, "role", "", "worker or manager")

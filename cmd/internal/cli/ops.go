@@ -21,6 +21,7 @@ type (
 // ops returns the operations on --host.
 func (a *app) ops() ops.Client {
 	c := ops.Client{Dial: func(ctx context.Context) (grpc.ClientConnInterface, error) { return a.dial(ctx) }}
+	c.Timeout = a.timeout
 	c.Retrying = func(line string) { a.retryNote.Do(func() { a.note(line) }) }
 	if !a.hasNode() {
 		c.Remote = a.noNode()

@@ -1,7 +1,9 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -29,7 +31,29 @@ type waitFlags struct {
 	verify        time.Duration
 }
 
-func (w *waitFlags) add(cmd *cobra.Command) {
+// timeoutValue is the value of --timeout. It stays 0 unless the flag is given.
+type timeoutValue time.Duration
+
+func (v *timeoutValue) Type() string { return "duration" }
+
+func (v *timeoutValue) String() string { return cmp.Or(time.Duration(*v), ops.DefaultTimeout).String() }
+
+func (v *timeoutValue) Set(text string) error {
+	d, err := time.ParseDuration(text)
+	if err != nil || d <= 0 {
+		return errors.New("expected a duration above 0, such as 90s or 10m")
+	}
+	*v = timeoutValue(d)
+	return nil
+}
+
+// addTimeoutFlag adds the limit for all waits of a command.
+func (a *app) addTimeoutFlag(cmd *cobra.Command) {
+	cmd.Flags().Var((*timeoutValue)(&a.timeout), "timeout", "time without progress after which the command fails")
+}
+
+func (w *waitFlags) add(a *app, cmd *cobra.Command) {
+	a.addTimeoutFlag(cmd)
 	cmd.Flags().BoolVarP(&w.detach, "detach", "d", false, "do not wait for the tasks")
 	cmd.Flags().BoolVarP(&w.quiet, "quiet", "q", false, "show no progress")
 	cmd.Flags().DurationVar(&w.verify, "verify", defaultVerify,

@@ -39,7 +39,8 @@ type app struct {
 	nodes          relay.Pool
 	now            func() time.Time
 	old            oldAnswers
-	atOnce         int // number of objects that one command handles at the same time
+	timeout        time.Duration // see addTimeoutFlag
+	atOnce         int           // number of objects that one command handles at the same time
 	retryNote      sync.Once
 	stackWarnings  onceFilter
 	sharesTerminal bool // another program shows the progress
@@ -56,13 +57,13 @@ func Run(ctx context.Context, args []string, stdin io.Reader, stdout, stderr io.
 	root.SetIn(stdin)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	a.nodes.Close()
 	if a.conn != nil {
 		a.conn.Close()
 	}
 	a.old.warn(stderr, a.now())
-	return report(stderr, err)
+	return report(stderr, cmd, err)
 }
 
 // Commands returns the tree of all commands, for manual pages and completion scripts. Use Run to run one.
@@ -182,7 +183,7 @@ type exitError struct {
 
 func (e exitError) Unwrap() error { return e.error }
 
-func report(stderr io.Writer, err error) int {
+func report(stderr io.Writer, cmd *cobra.Command, err error) int {
 	var (
 		st    exitStatus
 		usage usageError
@@ -194,7 +195,8 @@ func report(stderr io.Writer, err error) int {
 	case errors.As(err, &st):
 		return int(st)
 	}
-	fmt.Fprintf(stderr, "Error: %s\n", printable(strings.ReplaceAll(strings.TrimSpace(explain(err)), "\n", "; ")))
+	text := withCommand(strings.TrimSpace(explain(err)), cmd)
+	fmt.Fprintf(stderr, "Error: %s\n", printable(strings.ReplaceAll(text, "\n", "; ")))
 	switch {
 	case errors.As(err, &exit):
 		return exit.code

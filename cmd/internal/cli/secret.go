@@ -180,7 +180,7 @@ Without FILE, only the labels change. Docker has no such command.`),
 	cmd.Flags().StringArrayVar(&add, "label-add", nil, "KEY=VALUE to set; repeatable")
 	cmd.Flags().StringArrayVar(&remove, "label-rm", nil, "KEY of a label to remove; repeatable")
 	templated := n.addTemplateDriver(cmd, `golang: the content is a template; "": it is not (default: unchanged)`)
-	w.add(cmd)
+	w.add(n.app, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
 		added, err := parse.Labels("label-add", add)

@@ -76,7 +76,7 @@ func (a *app) serviceCreateCmd() *cobra.Command {
 	cmd.Flags().SetInterspersed(false) // flags after the command's name belong to the command
 	f = specflags.Add(cmd, specflags.Create, a.lookups())
 	auth.add(cmd)
-	w.add(cmd)
+	w.add(a, cmd)
 	return cmd
 }
 
@@ -212,7 +212,7 @@ func (a *app) serviceScaleCmd() *cobra.Command {
 		}
 		return nil
 	}}
-	w.add(cmd)
+	w.add(a, cmd)
 	return cmd
 }
 
@@ -298,7 +298,7 @@ func (a *app) serviceUpdateCmd() *cobra.Command {
 	})
 	cmd.Flags().BoolVar(&dropAuth, "registry-auth-rm", false, "delete the credentials of --with-registry-auth")
 	cmd.Flags().BoolVar(&rollback, "rollback", false, "roll back to the previous version, like service rollback")
-	w.add(cmd)
+	w.add(a, cmd)
 	return cmd
 }
 
@@ -317,7 +317,7 @@ func (a *app) serviceRollbackCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "rollback SERVICE", Short: "Roll a service back to its previous version", Args: exactly("SERVICE"), ValidArgsFunction: a.complete(1, serviceNames), RunE: func(cmd *cobra.Command, args []string) error {
 		return a.rollbackService(cmd.Context(), args[0], w)
 	}}
-	w.add(cmd)
+	w.add(a, cmd)
 	return cmd
 }
 
@@ -337,7 +337,7 @@ func (a *app) serviceRmCmd() *cobra.Command {
 // checkFlagAlone returns an error if service update has another change beside a flag that must be alone.
 func checkFlagAlone(cmd *cobra.Command, name, why string) (err error) {
 	var waiting cobra.Command
-	new(waitFlags).add(&waiting)
+	new(waitFlags).add(new(app), &waiting)
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && f.Name != name && waiting.Flags().Lookup(f.Name) == nil {
 			err = usagef("--%s cannot be combined with --%s: %s", name, f.Name, why)

@@ -17,7 +17,7 @@ func checkExternal(cmd *cobra.Command, flags *specflags.Flags, mode model.Servic
 	if mode != model.External {
 		return nil
 	}
-	allowed := append(flags.ForExternal(), "detach", "quiet")
+	allowed := append(flags.ForExternal(), "detach", "quiet", "timeout")
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if f.Changed && err == nil && !slices.Contains(allowed, f.Name) {
 			err = fmt.Errorf("--%s is about tasks, and an external service has none of its own: set it on the containers that join, with `swarmnet run`", f.Name)

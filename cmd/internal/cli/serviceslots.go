@@ -91,7 +91,7 @@ needed, with the order and parallelism of each service's updates. Tasks with a v
 		return nil
 	}
 	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only list the tasks that would move")
-	w.add(cmd)
+	w.add(a, cmd)
 	return cmd
 }
 

@@ -142,5 +142,6 @@ declared external since.`,
 		}}
 	cmd.Flags().BoolVar(&volumes, "volumes", false, "also delete the stack's volumes with their data")
 	cmd.Flags().BoolVarP(&detach, "detach", "d", false, "wait only for tasks that hold a network, a secret or a config")
+	a.addTimeoutFlag(cmd)
 	return cmd
 }

@@ -34,8 +34,9 @@ func (a *app) stackDeployCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "deploy STACK", Aliases: []string{"up"}, Short: "Create or update a stack",
 		Long: `Create or update a stack from Compose files. The whole stack is checked before the first change, and
 only what differs is changed. Services start in the order of depends_on. The command waits for all of
-them, and fails if one does not keep running, is rolled back, or is changed by another client. If it is
-interrupted or an update has paused, run it again.
+them, and fails if one does not keep running, makes no progress, is rolled back, or is changed by
+another client. It only names an unchanged service that waits for its node. If it is interrupted or an
+update has paused, run it again.
 
 A service may not start writing to a volume beside one that the files no longer have, as after a
 rename. With --prune, the old service stops first, even with --detach.
@@ -76,7 +77,7 @@ file has changed a new version.`,
 			return a.deployStack(cmd.Context(), args[0], f)
 		}}
 	f.stackFiles.add(a, cmd)
-	f.waitFlags.add(cmd)
+	f.waitFlags.add(a, cmd)
 	flags := cmd.Flags()
 	flags.BoolVar(&f.prune, "prune", false, "remove the stack's objects that the files no longer have, but no volume")
 	flags.BoolVar(&f.rerunJobs, "rerun-jobs", false, "also run the unchanged jobs that have succeeded")

@@ -24,7 +24,7 @@ func (a *app) takePorts(ctx context.Context, service string, values []string, w 
 	}
 	fmt.Fprintln(a.stdout, service)
 	if !w.detach {
-		err = a.ops().AwaitPorts(ctx, taken, a.note)
+		err = a.ops().AwaitPorts(ctx, a.note, taken)
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:

@@ -63,7 +63,7 @@ An archive of volume export also restores the volume's labels, unless you choose
 			a.warnOfOtherCopy(cmd.Context(), start.GetName())
 			return send()
 		}}
-	w.add(cmd)
+	w.add(a, cmd)
 	cmd.Flags().BoolVar(&activate, "activate", false, "make the copy the current one, and start its services there")
 	cmd.Flags().BoolVar(&stop, "stop", false, "with --activate, stop the tasks that still run on another node's copy")
 	cmd.Flags().StringVarP(&input, "input", "i", "-", "file to read")

@@ -270,7 +270,7 @@ command again, or name the source as NODE to cancel the move.`,
 			}
 			return a.awaitRelocated(cmd.Context(), w, services)
 		}}
-	w.add(cmd)
+	w.add(a, cmd)
 	cmd.Flags().BoolVar(&req.Force, "force", false, "also move tasks whose bind mounts have files that the new node lacks")
 	return cmd
 }

@@ -39,7 +39,7 @@ func Judge(asked, now model.Service, status model.ServiceStatus) Verdict {
 	pausedSince := isPaused(update) && !(isPaused(asked.Update) && SameRollout(asked, now))
 	switch {
 	case !holds && !RollsBack(update):
-		return Verdict{Overtaken, "another client has changed service " + name + " meanwhile"}
+		return OvertakenVerdict(name)
 	case pausedSince, Halted(now, status):
 		return Verdict{Failed, "the update of " + name + " stopped: " + update.Message}
 	case !holds && update.State == model.UpdateRolledBack:
@@ -50,6 +50,11 @@ func Judge(asked, now model.Service, status model.ServiceStatus) Verdict {
 		return Verdict{Failed, "job " + name + " has failed"}
 	}
 	return Verdict{Outcome: Waiting}
+}
+
+// OvertakenVerdict is the verdict for a service whose change another client has replaced.
+func OvertakenVerdict(name string) Verdict {
+	return Verdict{Overtaken, "another client has changed service " + name + " meanwhile"}
 }
 
 // Holds reports whether a service still has the release that was asked for. A forced update only repeats a release.
