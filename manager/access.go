@@ -12,6 +12,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/spec/refs"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
+	"github.com/swarmnet/swarmnet/manager/repeats"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -33,7 +34,7 @@ func (s *caServer) AdminCert(ctx context.Context, req *pb.RenewRequest) (*pb.Cer
 	if err := s.m.Linearize(ctx); err != nil {
 		return nil, err
 	}
-	c := model.AdminCert{ID: model.NewID(), Name: model.DefaultAdminName, Role: model.AdminFull}
+	c := model.AdminCert{ID: newCertID(ctx), Name: model.DefaultAdminName, Role: model.AdminFull}
 	return accessServer{m: s.m}.issue(ctx, req.GetCsr(), c, model.DefaultAdminCertExpiry)
 }
 
@@ -56,8 +57,11 @@ func (s accessServer) IssueAdminCert(ctx context.Context, req *pb.IssueAdminCert
 	if err := s.m.Linearize(ctx); err != nil {
 		return nil, err
 	}
-	return s.issue(ctx, req.GetCsr(), model.AdminCert{ID: model.NewID(), Name: req.GetName(), Role: role}, expiry)
+	return s.issue(ctx, req.GetCsr(), model.AdminCert{ID: newCertID(ctx), Name: req.GetName(), Role: role}, expiry)
 }
+
+// newCertID returns the id for a certificate's record. A repeat signs the same key again, for the same record.
+func newCertID(ctx context.Context) string { return model.DeriveID("certificate", repeats.Seed(ctx)) }
 
 // issue signs a certificate, and records it if it has an id.
 func (s accessServer) issue(ctx context.Context, csr []byte, c model.AdminCert, expiry time.Duration,

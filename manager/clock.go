@@ -94,7 +94,7 @@ func (p *planClock) readViewAndTime(ctx context.Context) (*state.State, time.Tim
 		// Commit an empty entry. Either Stamp puts the step into it, or it follows the entry that has the step. So
 		// once it is applied, the step is, too.
 		empty := state.Restamp(nil, state.Batch{At: now})
-		if _, err := p.m.proposeEntry(ctx, p.m.node.Load(), empty); err != nil {
+		if _, err := p.m.proposeEntry(ctx, p.m.node.Load(), nil, empty); err != nil {
 			return nil, now, err
 		}
 		// If Stamp has put a step into that entry, the count has risen again, and the loop takes another round.

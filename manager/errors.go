@@ -45,6 +45,8 @@ func (m *Manager) callError(err error, doubt string) error {
 		return status.Error(codes.ResourceExhausted, raftnode.ErrOverloaded.Error())
 	case errors.Is(err, raftnode.ErrDiskFull):
 		return status.Error(codes.ResourceExhausted, raftnode.ErrDiskFull.Error())
+	case errors.Is(err, raftnode.ErrRepeated):
+		return status.Errorf(codes.Unavailable, "%v%s", raftnode.ErrRepeated, doubt)
 	case errors.Is(err, raftnode.ErrStopped):
 		return status.Error(codes.Unavailable, "this manager is stopping: ask another one")
 	case errors.Is(err, raftnode.ErrRemoved), errors.Is(err, raftnode.ErrQuarantined):

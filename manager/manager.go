@@ -257,7 +257,7 @@ func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
 	contain := readonly.Options(guard.Rules, m.cfg.Logger)
 	opts := append(slices.Concat(guard.Options(), m.levelGuard(), contain, m.cfg.Identity.ServerOptions(), StandardOptions()),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: roundtrip.Gap}),
-		grpc.NumStreamWorkers(streamWorkers))
+		grpc.NumStreamWorkers(streamWorkers), grpc.ChainUnaryInterceptor(m.ServeOnce))
 	s := grpc.NewServer(opts...)
 	pb.RegisterCAServer(s, m.ca)
 	pb.RegisterControlServer(s, m.ControlServer())

@@ -24,7 +24,7 @@ func (m *Manager) isBelowMinLevel() bool {
 // raiseToMinLevel proposes that entry. If several callers do, all entries but the first change nothing.
 func (m *Manager) raiseToMinLevel(ctx context.Context, node *raftnode.Node) error {
 	raise := []state.Command{state.RaiseLevel{Level: version.MinLevel}}
-	results, _, err := m.proposeAll(ctx, node, caller{actor: "leader"}, raise)
+	results, _, err := m.proposeAll(ctx, node, caller{actor: "leader"}, nil, raise)
 	if err == nil && results[0].Changed {
 		m.log.Info("raised the feature level of the stored cluster", "feature-level", version.MinLevel)
 	}

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"time"
 
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
+	"github.com/swarmnet/swarmnet/manager/repeats"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -29,7 +31,8 @@ const (
 // Propose replicates commands in order. It waits until this manager has applied them, and returns the result of each.
 // Small commands share one log entry, and a single command also shares it with those of concurrent callers. If Propose
 // returns an error, the results belong to the first commands, which are certainly committed. Errors carry gRPC codes. A
-// command that the state rejects gives a result, not an error.
+// command that the state rejects gives a result, not an error. If an earlier attempt of the caller's request has made
+// its change, Propose only returns the results of that: see package repeats.
 func (m *Manager) Propose(ctx context.Context, actor string, cmds ...state.Command) ([]state.Result, error) {
 	node := m.node.Load()
 	if node == nil {
@@ -41,11 +44,19 @@ func (m *Manager) Propose(ctx context.Context, actor string, cmds ...state.Comma
 		}
 	}
 	by := caller{actor, m.origin(ctx)}
-	if len(cmds) == 1 {
-		return m.proposeShared(ctx, node, by, cmds[0])
-	}
-	results, _, err := m.proposeAll(ctx, node, by, cmds)
-	return results, err
+	return repeats.Propose(ctx, m.View(), func(id *[16]byte) ([]state.Result, error) {
+		if id == nil && len(cmds) == 1 {
+			return m.proposeShared(ctx, node, by, cmds[0])
+		}
+		results, _, err := m.proposeAll(ctx, node, by, id, cmds)
+		return results, err
+	})
+}
+
+// ServeOnce is the interceptor that lets Propose recognise a request that is sent again.
+func (m *Manager) ServeOnce(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
+) (any, error) {
+	return m.control.ServeOnce(ctx, req, info, handle)
 }
 
 // caller is the source of a log entry.
@@ -65,8 +76,9 @@ func (m *Manager) origin(ctx context.Context) state.Origin {
 }
 
 // proposeAll does the work of Propose. If it returns an error, refused reports that the commands without a result were
-// not proposed, because one of them cannot be.
-func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, by caller, cmds []state.Command) (all []state.Result, refused bool, err error) {
+// not proposed, because one of them cannot be. id is that of the first entry, or nil for a random one.
+func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, by caller, id *[16]byte, cmds []state.Command,
+) (all []state.Result, refused bool, err error) {
 	for len(cmds) > 0 {
 		b := state.Batch{At: time.Now(), Actor: by.actor, Origin: by.origin, Commands: cmds, Level: m.writtenLevel()}
 		data, n, err := state.EncodeSome(b, entrySize)
@@ -79,7 +91,7 @@ func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, by caller
 		if len(data) > maxChange {
 			return all, true, status.Errorf(codes.InvalidArgument, "the change has %d octets, and may have %d: keep large settings elsewhere", len(data), maxChange)
 		}
-		results, err := m.proposeEntry(ctx, node, data)
+		results, err := m.proposeEntry(ctx, node, id, data)
 		if err != nil {
 			return all, errors.Is(err, raftnode.ErrRefused), m.rpcError(err)
 		}
@@ -87,15 +99,16 @@ func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, by caller
 			return all, false, status.Errorf(codes.Internal, "the state answered %d commands with %d results", n, len(results))
 		}
 		all, cmds = append(all, results...), cmds[n:]
+		id = nil
 	}
 	return all, false, nil
 }
 
-func (m *Manager) proposeEntry(ctx context.Context, node *raftnode.Node, data []byte) ([]state.Result, error) {
+func (m *Manager) proposeEntry(ctx context.Context, node *raftnode.Node, id *[16]byte, data []byte) ([]state.Result, error) {
 	ctx, cancel := lag.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	start := time.Now()
-	v, err := node.Propose(ctx, data)
+	v, err := node.ProposeAs(ctx, id, data)
 	m.replica.counters.noteProposal(start, err)
 	if err != nil {
 		return nil, err

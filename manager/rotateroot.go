@@ -10,6 +10,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
+	"github.com/swarmnet/swarmnet/manager/repeats"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -21,29 +22,40 @@ func (s *caServer) RotateRoot(ctx context.Context, req *pb.RotateRootRequest) (*
 	if err := s.m.Linearize(ctx); err != nil {
 		return nil, s.m.rpcError(err)
 	}
+	if _, isRepeat := repeats.Stored(ctx, s.m.View()); !isRepeat {
+		if err := s.beginRotation(ctx, req); err != nil {
+			return nil, err
+		}
+	}
+	cluster, _ := s.m.View().Cluster()
+	own, err := ca.ReissueCaller(ctx, cluster.CA)
+	if err != nil {
+		return nil, status.Errorf(codes.Internal, "cannot sign the caller's certificate with the new root: %v", err)
+	}
+	endStage := cluster.CA.Stage
+	if cluster.CA.Rotating() {
+		endStage++
+	}
+	return &pb.RotateRootResponse{Root: cluster.CA.RootCert, EndStage: endStage, AdminCert: own}, nil
+}
+
+func (s *caServer) beginRotation(ctx context.Context, req *pb.RotateRootRequest) error {
 	cluster, ok := s.m.View().Cluster()
 	if !ok {
-		return nil, errStarting
+		return errStarting
 	}
 	next, err := ca.Rotate(cluster, req.GetCaCert(), req.GetCaKey(), time.Now())
 	if err != nil {
-		return nil, status.Error(codes.InvalidArgument, err.Error())
-	}
-	own, err := ca.ReissueCaller(ctx, next)
-	if err != nil {
-		return nil, status.Errorf(codes.Internal, "cannot sign the caller's certificate with the new root: %v", err)
+		return status.Error(codes.InvalidArgument, err.Error())
 	}
 	results, err := s.m.Propose(ctx, rpcauth.Peer(ctx).Actor(), state.BeginRootRotation{
 		CA:     next,
 		Tokens: []model.JoinToken{ca.NewJoinToken(model.RoleWorker), ca.NewJoinToken(model.RoleManager)},
 	})
 	if err != nil {
-		return nil, s.m.rpcError(err)
+		return s.m.rpcError(err)
 	}
-	if err := controlapi.Rejection(results[0]); err != nil {
-		return nil, err
-	}
-	return &pb.RotateRootResponse{Root: next.RootCert, EndStage: next.Stage + 1, AdminCert: own}, nil
+	return controlapi.Rejection(results[0])
 }
 
 // closeRetired closes the connections that depend on a root when this node stops trusting it. Those of members stay

@@ -125,7 +125,7 @@ func (m *Manager) proposeShared(ctx context.Context, node *raftnode.Node, actor 
 	case index < len(e.results):
 		return e.results[index : index+1], nil
 	case e.alone && len(e.commands) > 1:
-		results, _, err := m.proposeAll(ctx, node, actor, []state.Command{c})
+		results, _, err := m.proposeAll(ctx, node, actor, nil, []state.Command{c})
 		return results, err
 	}
 	return nil, e.err
@@ -140,6 +140,6 @@ func (m *Manager) proposeEntriesOf(node *raftnode.Node, actor caller, e *sharedE
 }
 
 func (m *Manager) proposeEntryOf(ctx context.Context, node *raftnode.Node, actor caller, e *sharedEntry) {
-	e.results, e.alone, e.err = m.proposeAll(ctx, node, actor, e.commands)
+	e.results, e.alone, e.err = m.proposeAll(ctx, node, actor, nil, e.commands)
 	close(e.done)
 }

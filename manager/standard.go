@@ -15,6 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // handshakeTimeout ends a connection that sends nothing, because a server's stop waits for it.
@@ -79,7 +80,7 @@ func (h healthServer) Check(ctx context.Context, req *healthpb.HealthCheckReques
 	if !known {
 		return nil, status.Errorf(codes.NotFound, "service %q does not exist: reflection lists them", req.GetService())
 	}
-	return healthResponse(serving), nil
+	return healthResponse(serving), wire.MarkRecognisesRepeats(ctx)
 }
 
 func healthResponse(serving bool) *healthpb.HealthCheckResponse {

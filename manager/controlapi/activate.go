@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
+	"github.com/swarmnet/swarmnet/manager/repeats"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/manager/volumeplacement"
 	"github.com/swarmnet/swarmnet/model"
@@ -123,7 +124,7 @@ func (s *Server) activate(ctx context.Context, plan volumeplacement.Activation) 
 		if slot, _ := s.b.View().Slot(r.Service, r.Slot); i > 0 && slot.Node == r.Node {
 			continue
 		}
-		released, err := s.ReleaseSlot(ctx, &pb.ReleaseSlotRequest{
+		released, err := s.ReleaseSlot(repeats.Preparing(ctx), &pb.ReleaseSlotRequest{
 			Service: string(r.Service), Slot: r.Slot, Node: string(r.Node), Stop: r.Stop,
 		})
 		if err != nil {

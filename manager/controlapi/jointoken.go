@@ -9,6 +9,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/spec/refs"
+	"github.com/swarmnet/swarmnet/manager/repeats"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -34,9 +35,10 @@ func (s *Server) CreateJoinToken(ctx context.Context, req *pb.CreateJoinTokenReq
 		return nil, err
 	}
 	cluster, _ := v.Cluster()
-	random := ca.NewJoinToken(role)
+	seed := repeats.Seed(ctx) // the secret is not stored, so a repeat must compute it again
+	secret := ca.DeriveTokenSecret(cluster.CA, seed)
 	t := model.LimitedToken{
-		ID: model.NewID(), Role: role, SecretHash: random.SecretHash, Digest: cluster.CA.Digest,
+		ID: model.DeriveID("token", seed), Role: role, SecretHash: ca.HashSecret(secret), Digest: cluster.CA.Digest,
 		Created: time.Now(), MaxUses: req.GetMaxUses(),
 	}
 	if lifetime > 0 {
@@ -45,7 +47,7 @@ func (s *Server) CreateJoinToken(ctx context.Context, req *pb.CreateJoinTokenReq
 	if _, _, err := s.write(ctx, state.CreateToken{Token: t}); err != nil {
 		return nil, err
 	}
-	token := ca.Token{Digest: t.Digest, Secret: random.Secret}
+	token := ca.Token{Digest: t.Digest, Secret: secret}
 	return &pb.CreateJoinTokenResponse{Token: token.String(), Record: redactedToken(t)}, nil
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/spec/secrets"
+	"github.com/swarmnet/swarmnet/manager/repeats"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -37,6 +38,9 @@ func (s *Server) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.P
 	if err != nil {
 		return nil, err
 	}
+	if stored, isRepeat := repeats.Stored(ctx, before); isRepeat {
+		return repeatedPut(before, cmd.Secret, stored), nil
+	}
 	d := state.NewDraft(before, time.Now())
 	result, after := d.Do(cmd), d.View()
 	if err := cmp.Or(Rejection(result), checkSecretBytes(before, after)); err != nil {
@@ -58,12 +62,35 @@ func (s *Server) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.P
 	default:
 		out.Outcome = pb.PutSecretOutcome_PUT_SECRET_OUTCOME_UNCHANGED
 	}
-	for v := range after.Shared().Services() {
-		if result.Changed && v.SpecUpdated == result.Revision {
-			out.Services = append(out.Services, wire.ServiceToProto(*v))
+	out.Services = servicesUpdatedBy(after, result)
+	return out, nil
+}
+
+// repeatedPut returns the answer for a secret that an earlier attempt has stored. The content before that is unknown,
+// so any content counts as a new version.
+func repeatedPut(v *state.State, put model.Secret, stored state.Result) *pb.PutSecretResponse {
+	now, _ := v.SecretByName(put.Kind, put.Name)
+	out := &pb.PutSecretResponse{
+		Id: cmp.Or(string(now.ID), stored.ID), Version: stored.ID, Services: servicesUpdatedBy(v, stored),
+	}
+	switch {
+	case !stored.Changed || len(put.Versions) == 0:
+		out.Outcome = pb.PutSecretOutcome_PUT_SECRET_OUTCOME_UNCHANGED
+	case now.Meta.Created == stored.Revision:
+		out.Outcome = pb.PutSecretOutcome_PUT_SECRET_OUTCOME_CREATED
+	default:
+		out.Outcome = pb.PutSecretOutcome_PUT_SECRET_OUTCOME_NEW_VERSION
+	}
+	return out
+}
+
+func servicesUpdatedBy(v *state.State, r state.Result) (out []*pb.Service) {
+	for svc := range v.Shared().Services() {
+		if r.Changed && svc.SpecUpdated == r.Revision {
+			out = append(out, wire.ServiceToProto(*svc))
 		}
 	}
-	return out, nil
+	return out
 }
 
 // putSecret returns the command for a request.
@@ -203,14 +230,13 @@ func (s *Server) SetServiceLogin(ctx context.Context, req *pb.SetServiceLoginReq
 }
 
 func (s *Server) removeLogins(ctx context.Context, v *state.State, service model.ServiceID) error {
+	var removals []state.Command
 	for secret := range v.Secrets() {
 		if secret.Kind == model.KindLogin && strings.HasPrefix(secret.Name, model.LoginName(service, "")) {
-			if _, _, err := s.write(ctx, state.RemoveSecret{ID: secret.ID}); err != nil {
-				return err
-			}
+			removals = append(removals, state.RemoveSecret{ID: secret.ID})
 		}
 	}
-	return nil
+	return s.writeAll(ctx, removals)
 }
 
 // putLogin returns the command that stores a service's login.

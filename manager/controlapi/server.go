@@ -6,6 +6,7 @@
 package controlapi
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -88,6 +89,19 @@ func (s *Server) write(ctx context.Context, cmd state.Command, further ...state.
 		return nil, state.Result{}, err
 	}
 	return s.b.View(), results[0], Rejection(results[0])
+}
+
+// writeAll proposes commands that need no budget, and returns the first rejection. They share a log entry, so that a
+// repeat of the request finds all of them or none.
+func (s *Server) writeAll(ctx context.Context, cmds []state.Command) error {
+	if len(cmds) == 0 {
+		return nil
+	}
+	results, err := s.b.Propose(ctx, actor(ctx), cmds...)
+	for _, r := range results {
+		err = cmp.Or(err, Rejection(r))
+	}
+	return err
 }
 
 // reserve reserves the budget for a command. A concurrent write counts twice between its application and its end, so a

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/manager/repeats"
 	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
@@ -20,6 +21,9 @@ func (s *Server) RebalanceServices(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
+	if _, isRepeat := repeats.Stored(ctx, v); isRepeat {
+		return rebalancing(v), nil
+	}
 	ids, err := toRebalance(v, req.GetServices())
 	if err != nil {
 		return nil, err
@@ -31,18 +35,34 @@ func (s *Server) RebalanceServices(ctx context.Context,
 		out.Moves = append(out.Moves, &pb.TaskMove{Slot: m.Task.SlotName(), From: from.Name(), To: to.Name()})
 		tasks[m.Task.Service] = append(tasks[m.Task.Service], m.Task.ID)
 	}
+	if req.GetDryRun() {
+		return out, nil
+	}
+	ids = slices.DeleteFunc(ids, func(id model.ServiceID) bool { return len(tasks[id]) == 0 })
+	var cmds []state.Command
 	for _, id := range ids {
-		if len(tasks[id]) == 0 || req.GetDryRun() {
-			continue
-		}
-		now, _, err := s.write(ctx, state.RebalanceService{ID: id, Tasks: tasks[id]})
-		if err != nil {
-			return nil, err
-		}
+		cmds = append(cmds, state.RebalanceService{ID: id, Tasks: tasks[id]})
+	}
+	if err := s.writeAll(ctx, cmds); err != nil {
+		return nil, err
+	}
+	now := s.b.View()
+	for _, id := range ids {
 		svc, _ := v.Service(id)
 		out.Services = append(out.Services, serviceNow(now, svc))
 	}
 	return out, nil
+}
+
+// rebalancing returns the answer to a repeat: the services whose tasks still move. The moves are no longer known.
+func rebalancing(v *state.State) *pb.RebalanceServicesResponse {
+	out := &pb.RebalanceServicesResponse{}
+	for svc := range v.Services() {
+		if !svc.Update.Settled() && svc.Update.Cause.Code == model.CauseRebalancing {
+			out.Services = append(out.Services, serviceNow(v, svc))
+		}
+	}
+	return out
 }
 
 // toRebalance returns the services that refs name, or all that can be rebalanced.

@@ -111,22 +111,21 @@ func (s *Server) ForgetVolume(ctx context.Context, req *pb.ForgetVolumeRequest) 
 		return nil, err
 	}
 	out := &pb.ForgetVolumeResponse{}
+	var cmds []state.Command
 	for _, c := range v.Shared().Copies(req.GetName()) {
 		node := volumeplacement.In(v).Name(c.Node)
 		named := slices.Contains([]string{"", node, string(c.Node), model.ShortID(c.Node)}, req.GetNode())
 		if !named || !v.Gone(c) {
 			continue
 		}
-		if _, _, err := s.write(ctx, state.ForgetVolume{Name: c.Name, Node: c.Node}); err != nil {
-			return nil, err
-		}
+		cmds = append(cmds, state.ForgetVolume{Name: c.Name, Node: c.Node})
 		out.Nodes = append(out.Nodes, node)
 	}
 	if out.Nodes == nil {
 		return nil, status.Errorf(codes.FailedPrecondition, "no such copy of volume %s is missing or on a removed "+
 			"node: see `swarmnet volume ls --cluster`", req.GetName())
 	}
-	return out, nil
+	return out, s.writeAll(ctx, cmds)
 }
 
 // createWithCompanions creates a service, and prepares its new volumes for the services that its client stores next.

@@ -19,6 +19,12 @@ const MaxProposal = 3 << 20
 // ends. If ctx ends first, the proposal may still be committed later. The error is then that of ctx, and also
 // ErrNoQuorum if no leader is known.
 func (n *Node) Propose(ctx context.Context, data []byte) (any, error) {
+	return n.ProposeAs(ctx, nil, data)
+}
+
+// ProposeAs is Propose with the id of the entry, or nil for a random one. Proposals with the same id are repeats for
+// the state machine, even if they come from different members.
+func (n *Node) ProposeAs(ctx context.Context, id *[16]byte, data []byte) (any, error) {
 	if len(data) > MaxProposal {
 		return nil, fmt.Errorf("raftnode: propose: %w: %d bytes of at most %d", ErrTooLarge, len(data), MaxProposal)
 	}
@@ -26,6 +32,9 @@ func (n *Node) Propose(ctx context.Context, data []byte) (any, error) {
 		return nil, fmt.Errorf("raftnode: propose: %w: %w", ErrRefused, err)
 	}
 	p := newProposal(data)
+	if id != nil {
+		p.setID(*id)
+	}
 	if err := n.submit(p); err != nil {
 		return nil, err
 	}

@@ -16,6 +16,8 @@ var (
 	ErrNoQuorum = errors.New("the group of managers has no leader: more than half of them must be up and reach each other")
 	// ErrOverloaded: too many bytes of proposals are waiting. Nothing was proposed. Retry soon.
 	ErrOverloaded = errors.New("too many proposals are waiting: try again in a second")
+	// ErrRepeated: a later proposal of this node has the same id, and gets the answer.
+	ErrRepeated = errors.New("the request was sent again")
 	// ErrTooLarge: nothing was proposed. A retry does not help.
 	ErrTooLarge = errors.New("the proposal is too large")
 	// ErrDiskFull: nothing was proposed.

@@ -54,6 +54,11 @@ func newProposal(data []byte) *proposal {
 	return p
 }
 
+func (p *proposal) setID(id [16]byte) {
+	p.id = id
+	copy(p.data[1:entryHead], id[:])
+}
+
 // decodeEntry decodes the proposal in a normal entry.
 func decodeEntry(e *pb.Entry) (Entry, bool) {
 	b := e.GetData()
@@ -66,6 +71,7 @@ func decodeEntry(e *pb.Entry) (Entry, bool) {
 }
 
 func (ps *proposals) add(p *proposal) {
+	ps.finish(p.id, result{err: ErrRepeated})
 	ps.seq++
 	p.seq = ps.seq
 	ps.pending[p.id] = p

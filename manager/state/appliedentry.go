@@ -117,3 +117,13 @@ func (r encodedResults) decode() ([]Result, error) {
 	}
 	return out, nil
 }
+
+// ResultsOf returns the results of a log entry, or nil if the state does not remember it.
+func (s *State) ResultsOf(entryID [16]byte) []Result {
+	e, ok := s.applied.get(string(entryID[:]))
+	if !ok {
+		return nil
+	}
+	results, _ := e.results.decode() // Apply reports the error if the entry is proposed again
+	return results
+}

@@ -80,7 +80,7 @@ needed, with the order and parallelism of each service's updates. Tasks with a v
 		for _, m := range r.GetMoves() {
 			fmt.Fprintln(a.stdout, printable(m.GetSlot()+": "+m.GetFrom()+" -> "+m.GetTo()))
 		}
-		if len(r.GetMoves()) == 0 && !w.quiet {
+		if len(r.GetMoves())+len(r.GetServices()) == 0 && !w.quiet {
 			fmt.Fprintln(a.stderr, "no task needs to move")
 		}
 		for _, s := range r.GetServices() {

@@ -31,6 +31,7 @@ import (
 	"github.com/swarmnet/swarmnet/manager"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // Run runs the daemon until ctx ends. It serves the local socket and the node's own sandboxes. On a node in a cluster,
@@ -311,7 +312,7 @@ func (d *daemon) serverOptions(guard rpcauth.Guard, identify grpc.ServerOption) 
 // apiServer returns a server of this node's own API and, on a manager, of the cluster's. The option identify tells the
 // server who each caller is.
 func (d *daemon) apiServer(guard rpcauth.Guard, identify grpc.ServerOption) *grpc.Server {
-	s := grpc.NewServer(d.serverOptions(guard, identify)...)
+	s := grpc.NewServer(append(d.serverOptions(guard, identify), grpc.ChainUnaryInterceptor(d.serveOnce))...)
 	d.registerNodeAPI(s)
 	pb.RegisterHostServer(s, hostServer{d: d})
 	pb.RegisterRecoveryServer(s, recoveryServer{d: d})
@@ -344,6 +345,17 @@ func (d *daemon) apiServer(guard rpcauth.Guard, identify grpc.ServerOption) *grp
 		return true, service == "" || service == pb.Local_ServiceDesc.ServiceName
 	})
 	return s
+}
+
+// serveOnce is the manager's ServeOnce, if this node has one.
+func (d *daemon) serveOnce(ctx context.Context, req any, info *grpc.UnaryServerInfo, handle grpc.UnaryHandler,
+) (any, error) {
+	if wire.RequestID(ctx) != "" {
+		if m, err := d.manager(); err == nil {
+			return m.ServeOnce(ctx, req, info, handle)
+		}
+	}
+	return handle(ctx, req)
 }
 
 // manager returns the running manager, or an error with the reason why there is none.

@@ -1,6 +1,7 @@
 package ca
 
 import (
+	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
@@ -45,6 +46,13 @@ func NewJoinToken(r model.Role) model.JoinToken {
 	rand.Read(b[:]) // never fails: crypto/rand ends the process instead
 	secret := base36Of(b[:], secretLength)
 	return model.JoinToken{Role: r, SecretHash: HashSecret(secret), Secret: secret}
+}
+
+// DeriveTokenSecret returns the secret of a token for a seed. Only the holders of the root key can compute it.
+func DeriveTokenSecret(c model.CA, seed string) string {
+	mac := hmac.New(sha256.New, c.RootKey)
+	mac.Write([]byte("join token " + seed))
+	return base36Of(mac.Sum(nil)[:16], secretLength)
 }
 
 // TokenFor returns the text of a role's token.
