@@ -13,7 +13,9 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -23,7 +25,6 @@ import (
 	"google.golang.org/grpc/keepalive"
 
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
-	"github.com/swarmnet/swarmnet/internal/rpc/failover"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -45,8 +46,8 @@ type Config struct {
 
 // Client is a connection to a cluster. It is safe for concurrent use.
 //
-// Of several managers, it uses one that passes its health check, and stays with that until it fails. Reads and creations
-// are then repeated with another one. Each creation has a request id, so that it makes one object at most.
+// Of several managers, it uses one that passes its health check, and stays with that until it fails. Calls are then
+// repeated with another one. Each write has a request id, so that its change is made at most once.
 type Client struct {
 	pb.ControlClient
 	Conn *grpc.ClientConn // for the other services
@@ -99,9 +100,24 @@ func Dial(ctx context.Context, c Config) (*Client, error) {
 	return out, nil
 }
 
+func isCreation(method string) bool {
+	return strings.HasPrefix(method, "/"+pb.Control_ServiceDesc.ServiceName+"/Create")
+}
+
+// isIdempotent reports whether a call is safe to repeat even at a manager of release 4dc74a2e. Only a health check
+// tells that from a newer one, and a client of a single host makes none.
+func isIdempotent(method string) bool {
+	name := path.Base(method)
+	reads := slices.ContainsFunc([]string{"Get", "List", "Find", "Check", "Locate", "Wait"}, func(verb string) bool {
+		return strings.HasPrefix(name, verb)
+	})
+	rotates := method == pb.Control_GetJoinToken_FullMethodName
+	return isCreation(method) || (reads && !rotates)
+}
+
 // nameCreations adds a request id to calls that create an object. gRPC repeats a call with the same metadata.
 func nameCreations(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, call grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-	if failover.Creates(method) {
+	if isCreation(method) {
 		ctx = wire.WithRequestID(ctx)
 	}
 	return call(ctx, method, req, reply, conn, opts...)
@@ -115,7 +131,7 @@ func serviceConfig() string {
 	}
 	var repeated []name
 	for _, m := range pb.Control_ServiceDesc.Methods {
-		if failover.Repeatable("/" + pb.Control_ServiceDesc.ServiceName + "/" + m.MethodName) {
+		if isIdempotent("/" + pb.Control_ServiceDesc.ServiceName + "/" + m.MethodName) {
 			repeated = append(repeated, name{pb.Control_ServiceDesc.ServiceName, m.MethodName})
 		}
 	}

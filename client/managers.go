@@ -45,7 +45,7 @@ func dialManagers(addrs []string, opts []grpc.DialOption) (*grpc.ClientConn, err
 		}
 		conns = append(conns, conn)
 	}
-	front, err := dial(addrs[0], failover.New(conns).Options()...) // it never connects itself
+	front, err := dial(addrs[0], failover.New(conns, isIdempotent).Options()...) // it never connects itself
 	if err != nil {
 		closeAll()
 		return nil, err

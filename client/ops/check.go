@@ -42,7 +42,8 @@ func (c Client) Check(ctx context.Context, operations []func(Client) error) ([]s
 			r.calls, operationOf = append(r.calls, call), append(operationOf, i)
 		}
 	}
-	answer, err := r.check(ctx)
+	// A stream stays with its manager, so this one is repeated here if that fails.
+	answer, err := repeat(ctx, c, isUnanswered, func() (*pb.CheckChangesResponse, error) { return r.check(ctx) })
 	if status.Code(err) == codes.PermissionDenied {
 		return reasons, nil
 	}

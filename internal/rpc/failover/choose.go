@@ -12,6 +12,9 @@ import (
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 const (
@@ -56,17 +59,26 @@ type result struct {
 
 // Managers has a connection to each manager. It is safe for concurrent use.
 type Managers struct {
-	conns    []*grpc.ClientConn
-	searches singleflight.Group
+	conns        []*grpc.ClientConn
+	isIdempotent func(method string) bool
+	// recognising tells by connection whether the last health check has said that the manager recognises repeats.
+	recognising sync.Map
+	searches    singleflight.Group
 
 	mu      sync.Mutex
 	chosen  choice
 	results map[check]result // nil until the first search has ended
 }
 
-// New returns the managers at the ends of some connections. The caller closes those.
-func New(conns []*grpc.ClientConn) *Managers {
-	return &Managers{conns: conns, chosen: choose(conns[0])}
+// New returns the managers at the ends of some connections. The caller closes those. isIdempotent decides about a call
+// that has reached, or would reach, a manager that is too old to recognise repeats.
+func New(conns []*grpc.ClientConn, isIdempotent func(method string) bool) *Managers {
+	return &Managers{conns: conns, isIdempotent: isIdempotent, chosen: choose(conns[0])}
+}
+
+func (m *Managers) recognisesRepeats(conn *grpc.ClientConn) bool {
+	recognises, _ := m.recognising.Load(conn)
+	return recognises == true
 }
 
 // pick returns a manager that has passed a check a moment ago. If none does, it returns one that answers, because that
@@ -101,7 +113,7 @@ func (m *Managers) search(c check) {
 	if isFirst { // the first in the list may be dead
 		delay = 0
 	}
-	best, serving := race(m.conns, before, delay, c)
+	best, serving := m.race(before, delay, c)
 
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -127,17 +139,21 @@ type answer struct {
 }
 
 // race returns the first manager that passes a check. The others start when favourite fails, or after delay.
-func race(conns []*grpc.ClientConn, favourite *grpc.ClientConn, delay time.Duration, c check,
-) (best *grpc.ClientConn, serving bool) {
+func (m *Managers) race(favourite *grpc.ClientConn, delay time.Duration, c check) (best *grpc.ClientConn, serving bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), searchTimeout)
 	defer cancel()
-	answers := make(chan answer, len(conns))
+	answers := make(chan answer, len(m.conns))
 	ask := func(conn *grpc.ClientConn) {
-		r, _ := healthpb.NewHealthClient(conn).Check(ctx, &healthpb.HealthCheckRequest{Service: string(c)})
+		var header metadata.MD
+		req := &healthpb.HealthCheckRequest{Service: string(c)}
+		r, err := healthpb.NewHealthClient(conn).Check(ctx, req, grpc.Header(&header))
+		if err == nil {
+			m.recognising.Store(conn, wire.RecognisesRepeats(header))
+		}
 		answers <- answer{conn, r.GetStatus()}
 	}
 	askOthers := sync.OnceFunc(func() {
-		for _, conn := range conns {
+		for _, conn := range m.conns {
 			if conn != favourite {
 				go ask(conn)
 			}
@@ -148,7 +164,7 @@ func race(conns []*grpc.ClientConn, favourite *grpc.ClientConn, delay time.Durat
 
 	best = favourite
 	someoneAnswered := false
-	for range conns {
+	for range m.conns {
 		a := <-answers
 		if a.status == healthpb.HealthCheckResponse_SERVING {
 			return a.conn, true
