@@ -42,6 +42,7 @@ func (p *Plan) Deploy(ctx context.Context, to Progress) error {
 			return err
 		}
 	}
+	p.usePrepared()
 	if err := p.awaitSettings(ctx, to); err != nil {
 		return err
 	}
@@ -85,7 +86,8 @@ func (p *Plan) preparations(ctx context.Context, note func(string)) [][]step {
 	var named, growths, rest []step
 	for _, n := range p.networks {
 		create := step{Change{Action: Creation, Kind: kindNetwork, Name: n.Spec.Name}, "create", n.Place, func(c ops.Client) error {
-			_, err := c.CreateNetwork(ctx, n.Spec)
+			id, err := p.createNetwork(ctx, c, n.Spec)
+			p.prepared.Store(model.NetworkID(n.Spec.Name), id)
 			return err
 		}}
 		if slices.ContainsFunc(n.Spec.IPAM, func(c model.IPAMConfig) bool { return c.Subnet.IsValid() }) {
@@ -104,6 +106,7 @@ func (p *Plan) preparations(ctx context.Context, note func(string)) [][]step {
 	for _, s := range p.secrets {
 		rest = append(rest, step{s.Change, "store", s.at, func(c ops.Client) error {
 			stored, err := c.PutSecret(ctx, s.put)
+			p.prepared.Store(secretName{s.put.Kind, s.put.Name}, stored.Version)
 			for _, other := range stored.Updated {
 				note(fmt.Sprintf("service %s gets the new %s %s, too", other.GetSpec().GetName(), s.Kind, s.Name))
 			}
@@ -113,10 +116,28 @@ func (p *Plan) preparations(ctx context.Context, note func(string)) [][]step {
 	return [][]step{named, settings, growths, rest}
 }
 
+// usePrepared gives the specs the ids of what the preparations have stored. The managers would choose the newest version
+// of a secret, which may be that of another deploy by then.
+func (p *Plan) usePrepared() {
+	for _, s := range p.services {
+		for i, a := range s.Spec.Networks {
+			if id, ok := p.prepared.Load(a.Network); ok {
+				s.Spec.Networks[i].Network = id.(model.NetworkID)
+			}
+		}
+		for i, ref := range s.Spec.Task.Secrets {
+			if version, ok := p.prepared.Load(secretName{ref.Kind, ref.Name}); ok && ref.Version == "" {
+				s.Spec.Task.Secrets[i].Version = version.(model.SecretID)
+			}
+		}
+	}
+}
+
 // deployment is the state of deploying all services.
 type deployment struct {
 	Progress
 	client        ops.Client
+	created       *creations
 	companions    companionIndex
 	slots         chan struct{} // has an item for each service that is being stored
 	stored, ready map[*service]*event
@@ -144,6 +165,7 @@ func (p *Plan) deployServices(ctx context.Context, to Progress) error {
 		Progress: to, client: p.client, slots: make(chan struct{}, parallel.Width),
 		stored: map[*service]*event{}, ready: map[*service]*event{}, awaited: map[*service]bool{},
 		companions: p.indexCompanions(), releases: releases{stack: p.stack.Name, left: map[string]model.Service{}},
+		created: &creations{isFirstRelease: p.isFirstRelease()},
 	}
 	for _, s := range p.services {
 		d.stored[s], d.ready[s] = &event{done: make(chan struct{})}, &event{done: make(chan struct{})}
@@ -255,6 +277,9 @@ func (d *deployment) store(ctx context.Context, s *service) (ops.Change, error) 
 	}
 	client := d.client
 	client.Companions, client.InDeploy = d.companions.of(s), true
+	if s.old == nil {
+		return d.create(ctx, client, s)
+	}
 	return s.store(ctx, client)
 }
 

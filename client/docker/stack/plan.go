@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/client/ops"
@@ -55,13 +56,23 @@ type Plan struct {
 	freedPorts map[model.PortSpec][]freedPort // by number; see portsTakenOver
 
 	networkIDs map[model.NetworkID]model.NetworkID // by name, of those that exist
-	versions   map[secretName]model.SecretID       // the newest; empty if the deploy makes it
+	versions   map[secretName]model.SecretID       // those with the files' contents; empty if the deploy makes it
+	// prepared has the ids of the networks by name, and of the versions by secretName, that the deploy has stored.
+	prepared *sync.Map
+	// isChecked is set if the managers were asked about the plan.
+	isChecked bool
 }
+
+// maxPlans bounds how often a deploy is planned while another one stores the same objects.
+const maxPlans = 10
 
 // NewPlan compares a stack with the cluster and checks it whole. It changes nothing. If the stack is refused, the error
 // is of type compose.Problems. The plan is never nil.
 func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (*Plan, error) {
 	p, err := newPlan(ctx, c, s, o, portMoves{})
+	for plans := 1; plans < maxPlans && p.isChecked && len(p.refusals) > 0 && p.isOutdated(ctx); plans++ {
+		p, err = newPlan(ctx, c, s, o, portMoves{})
+	}
 	if impossible := p.moves; err == nil && impossible.obstacle != "" {
 		p, err = newPlan(ctx, c, s, o, portMoves{off: true})
 		p.noteClosedPorts(impossible.list, impossible.obstacle)
@@ -71,7 +82,7 @@ func NewPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options) (*Pl
 
 func newPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options, moves portMoves) (p *Plan, err error) {
 	p = &Plan{
-		client: c, stack: s, written: s.Services, options: o, moves: moves,
+		client: c, stack: s, written: s.Services, options: o, moves: moves, prepared: &sync.Map{},
 		networkIDs: map[model.NetworkID]model.NetworkID{}, versions: map[secretName]model.SecretID{},
 	}
 	if err := p.readCluster(ctx); err != nil {
@@ -103,6 +114,7 @@ func newPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options, move
 	}
 	p.planPortMoves()
 	if len(p.refusals) == 0 && ctx.Err() == nil {
+		p.isChecked = true
 		err = p.check(ctx)
 	}
 	return p, cmp.Or(ctx.Err(), err, p.refusals.Err())

@@ -86,6 +86,9 @@ func (p *Plan) readSecret(s compose.Secret) (ops.SecretPut, error) {
 // planSecret adds a secret to the plan if its trial shows a change.
 func (p *Plan) planSecret(s secret, has model.Secret, trial ops.SecretStored) {
 	s.Change = Change{Action: Update, Kind: s.put.Kind.String(), Name: s.put.Name}
+	if !trial.Created && !trial.NewVersion { // has was read earlier, and may lack that version
+		p.versions[secretName{s.put.Kind, s.put.Name}] = trial.Version
+	}
 	type labelled struct{ Labels map[string]string }
 	switch {
 	case trial.Created:
