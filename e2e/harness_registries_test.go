@@ -32,6 +32,7 @@ serve() {
 	echo "{version: 0.1, storage: {filesystem: {rootdirectory: $PWD/store}}, http: {addr: '192.0.2.254:$1', $2},
 		auth: {htpasswd: {realm: lab, path: htpasswd}}}" >$1.yml
 	setsid docker-registry serve $1.yml >$1.log 2>&1 </dev/null &
+	echo $! >$1.pid
 	until grep -qs listening $1.log; do kill -0 $! || { cat $1.log; exit 1; }; sleep 0.05; done
 }
 serve 5000 'tls: {certificate: ca.crt, key: key}'

@@ -6,9 +6,11 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/swarmnet/swarmnet/internal/lab"
 	"github.com/swarmnet/swarmnet/internal/lab/labimage"
+	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/testing/imagetest"
 )
 
@@ -41,7 +43,8 @@ func shopRelease(t *testing.T, tag string) labimage.Image {
 // setUpPipeline pushes four releases to a registry, whose password only the host outside the cluster has.
 func (r *guideReader) setUpPipeline() {
 	needContainers(r.t, "docker-registry", "openssl")
-	certificate := r.startRegistries() + "/ca.crt"
+	registries := r.startRegistries()
+	certificate := registries + "/ca.crt"
 	for _, host := range append([]string{lab.Outside}, three...) {
 		r.sh(host, fmt.Sprintf("install -D -t %s/certs.d/%s %s", r.DockerConfig(host), tlsRegistry, certificate))
 	}
@@ -54,12 +57,42 @@ func (r *guideReader) setUpPipeline() {
 	r.env += fmt.Sprintf("[ ! -d ci ] || export SWARMNET_HOST=%s:4747 SWARMNET_CERT_PATH=ci\n", r.Addr("n1"))
 	r.env += fmt.Sprintf("export DOCKER_CONFIG=%s IMAGE=%s/shop DB_PASSWORD=choose-one\n",
 		r.DockerConfig(lab.Outside), tlsRegistry)
-	r.afterwards = func() {
-		r.sh("n1", "$(sed -n s/^ExecStart=//p "+r.home+"/shop-report.service)", "v1 reports|0")
-		r.lacks("n1", "swarmnet volume ls --cluster", "pr42")
-		// No node has had this release, so the run must pull it with the login of its service.
-		r.sh(lab.Outside, "cd "+r.home+"\n"+r.env+`
-			swarmnet service create --name idle --replicas 0 --with-registry-auth $IMAGE:v4
-			swarmnet service run idle env`, "RELEASE=v4")
+	// These tasks keep the database from n3, which will lose its power.
+	r.sh("n1", "swarmnet service create --name other --replicas 2 --constraint node.hostname==n3 -- sleep 1d")
+	const deploy = "swarmnet stack deploy --with-registry-auth --prune -c stack.yml shop"
+	r.events = map[string]func(){
+		"swarmnet node ls": func() {
+			r.checkRunsAndPreview()
+			r.loseManager("n3")
+		},
+		"TAG=v4 swarmnet stack deploy --with": func() {
+			r.inPipeline("TAG=v1 " + deploy + " & TAG=v4 " + deploy + " & wait")
+		},
+		"--resolve-image changed": func() {
+			r.inPipeline("TAG=v3 "+deploy+" 2>&1 || echo has failed", "shop_web was rolled back")
+			r.sh(lab.Outside, "kill $(cat "+registries+"/*.pid)")
+			r.inPipeline("TAG=v4 "+deploy+" 2>&1 || echo has failed", "--resolve-image changed")
+		},
 	}
+}
+
+func (r *guideReader) inPipeline(script string, pieces ...string) {
+	r.sh(lab.Outside, "cd "+r.home+"\n"+r.env+script, pieces...)
+}
+
+// checkRunsAndPreview checks what the guide's sections on previews and runs have left.
+func (r *guideReader) checkRunsAndPreview() {
+	r.sh("n1", "$(sed -n s/^ExecStart=//p "+r.home+"/shop-report.service)", "v1 reports|0")
+	r.lacks("n1", "swarmnet volume ls --cluster", "pr42")
+	// No node has had this release, so the run must pull it with the login of its service.
+	r.inPipeline(`swarmnet service create --name idle --replicas 0 --with-registry-auth $IMAGE:v4
+		swarmnet service run idle env`, "RELEASE=v4")
+}
+
+// loseManager makes all nodes managers, and cuts the power of one. The pipeline lists that one first.
+func (r *guideReader) loseManager(node string) {
+	r.must("n1", "node", "promote", "n2", "n3")
+	r.succeeds(r.WaitFormed(r.t.Context(), len(three), len(three), labtest.Patience(time.Minute)))
+	r.suffer(node, powerCut)
+	r.env += fmt.Sprintf("export SWARMNET_HOST=%s:4747,%s:4747,%s:4747\n", r.Addr(node), r.Addr("n1"), r.Addr("n2"))
 }

@@ -59,8 +59,12 @@ func followGuide(t *testing.T, name string) {
 		}
 		session, _ := b.Session()
 		for _, step := range session.Steps {
+			r.causeEvents(step.Command)
 			r.types(fmt.Sprintf("%s:%d", page, b.Line), session, step)
 		}
+	}
+	for piece := range r.events {
+		t.Errorf("the guide has no command with %q", piece)
 	}
 	if r.afterwards != nil {
 		r.afterwards()
@@ -90,6 +94,17 @@ type guideReader struct {
 	env        string // shell commands that precede each command
 	images     map[string]func(*testing.T) labimage.Image
 	afterwards func() // checks what the output of the commands cannot show; may be nil
+	// events has what the text says has happened, by a piece of the first command after it.
+	events map[string]func()
+}
+
+func (r *guideReader) causeEvents(command string) {
+	for piece, cause := range r.events {
+		if strings.Contains(command, piece) {
+			delete(r.events, piece)
+			cause()
+		}
+	}
 }
 
 func newGuideReader(t *testing.T) *guideReader {
