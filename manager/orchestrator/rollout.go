@@ -171,6 +171,10 @@ func (s *servicePlanner) examineSlot(sl *slot, cfg model.UpdateConfig, r *rollou
 		r.hasUnsettledTasks = true
 		return failed, false
 	}
+	// A lost successor gives its turn back. Otherwise the old task would wait for a turn that its own slot has taken.
+	if remaining := slices.DeleteFunc(slices.Clone(current), s.isLostAndReplaceable); len(remaining) > 0 {
+		current = remaining
+	}
 	t := current[len(current)-1]
 	if !s.isUpToDate(t) {
 		return failed, false
