@@ -253,10 +253,20 @@ func putLogin(service model.ServiceID, m *pb.RegistryLogin) (state.Command, erro
 	}}, nil
 }
 
+// askForNewestSecrets clears the versions in the next spec of a job, because PutSecret has not updated that. A deploy
+// names the versions with the contents of its files, and the newest ones may be those of another deploy.
+func askForNewestSecrets(next *pb.ServiceSpec, old model.ServiceSpec, inDeploy bool) {
+	if inDeploy || !old.Mode.IsJob() {
+		return
+	}
+	for _, ref := range next.GetTask().GetSecrets() {
+		ref.Version = ""
+	}
+}
+
 // resolveSecrets completes the names and versions of a spec's secrets and configs. old is the current spec, or nil.
 //
-// A job runs again when its task spec changes. So it keeps its versions if nothing else changes, and otherwise gets the
-// newest ones.
+// A job runs again when its task spec changes. So it keeps its versions if nothing else changes.
 func resolveSecrets(v *state.State, spec, old *model.ServiceSpec) error {
 	refs, job := spec.Task.Secrets, old != nil && spec.Mode.IsJob()
 	for i, ref := range refs {
@@ -265,7 +275,7 @@ func resolveSecrets(v *state.State, spec, old *model.ServiceSpec) error {
 			return rejected(r)
 		}
 		refs[i].Name = secret.Name
-		if ref.Version == "" || job {
+		if ref.Version == "" {
 			refs[i].Version = secret.Newest().ID
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/moby/moby/api/types/swarm"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
@@ -69,10 +70,25 @@ func (c *call) readSpec(s ops.Service) (spec model.ServiceSpec, warnings []strin
 	if isDeploy(req) && s.GaveUp() {
 		spec.Task.ForceUpdate = old.Task.ForceUpdate + 1
 	}
+	if isDeploy(req) && old.Mode.IsJob() {
+		spec.Task = withNewestSecrets(spec.Task, old.Task)
+	}
 	for _, n := range notes {
 		warnings = append(warnings, n.Text)
 	}
 	return spec, warnings, nil
+}
+
+// withNewestSecrets asks for the newest versions if a job runs again. The managers keep those that a deploy names.
+func withNewestSecrets(next, old model.TaskSpec) model.TaskSpec {
+	if proto.Equal(wire.TaskSpecToProto(next), wire.TaskSpecToProto(old)) {
+		return next
+	}
+	next.Secrets = slices.Clone(next.Secrets)
+	for i := range next.Secrets {
+		next.Secrets[i].Version = ""
+	}
+	return next
 }
 
 // isDeploy reports whether a spec comes from a stack's file. Docker's API has no call for a deploy. But other updates

@@ -137,7 +137,7 @@ func (p *Plan) usePrepared() {
 type deployment struct {
 	Progress
 	client        ops.Client
-	created       *creations
+	race          *race
 	companions    companionIndex
 	slots         chan struct{} // has an item for each service that is being stored
 	stored, ready map[*service]*event
@@ -165,7 +165,7 @@ func (p *Plan) deployServices(ctx context.Context, to Progress) error {
 		Progress: to, client: p.client, slots: make(chan struct{}, parallel.Width),
 		stored: map[*service]*event{}, ready: map[*service]*event{}, awaited: map[*service]bool{},
 		companions: p.indexCompanions(), releases: releases{stack: p.stack.Name, left: map[string]model.Service{}},
-		created: &creations{isFirstRelease: p.isFirstRelease()},
+		race: &race{isFirstRelease: p.isFirstRelease(), contents: p.contents},
 	}
 	for _, s := range p.services {
 		d.stored[s], d.ready[s] = &event{done: make(chan struct{})}, &event{done: make(chan struct{})}
@@ -277,10 +277,7 @@ func (d *deployment) store(ctx context.Context, s *service) (ops.Change, error) 
 	}
 	client := d.client
 	client.Companions, client.InDeploy = d.companions.of(s), true
-	if s.old == nil {
-		return d.create(ctx, client, s)
-	}
-	return s.store(ctx, client)
+	return d.storeBesideRival(ctx, client, s)
 }
 
 // store creates or updates a service. One that is unchanged only gets its login.

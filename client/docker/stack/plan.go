@@ -57,6 +57,7 @@ type Plan struct {
 
 	networkIDs map[model.NetworkID]model.NetworkID // by name, of those that exist
 	versions   map[secretName]model.SecretID       // those with the files' contents; empty if the deploy makes it
+	contents   map[secretName]ops.SecretPut        // of all secrets and configs that are not external
 	// prepared has the ids of the networks by name, and of the versions by secretName, that the deploy has stored.
 	prepared *sync.Map
 	// isChecked is set if the managers were asked about the plan.
@@ -84,6 +85,7 @@ func newPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options, move
 	p = &Plan{
 		client: c, stack: s, written: s.Services, options: o, moves: moves, prepared: &sync.Map{},
 		networkIDs: map[model.NetworkID]model.NetworkID{}, versions: map[secretName]model.SecretID{},
+		contents: map[secretName]ops.SecretPut{},
 	}
 	if err := p.readCluster(ctx); err != nil {
 		return p, err

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // Two first deploys of a stack want to create the same objects. Each uses those of the other that are as its files say.
@@ -42,19 +44,68 @@ func (p *Plan) createNetwork(ctx context.Context, c ops.Client, spec model.Netwo
 	return has.ID, nil
 }
 
-// creations has the services that a deploy has created.
-type creations struct {
+// race has what a deploy needs if it meets another one.
+type race struct {
 	isFirstRelease bool
-	underWay       sync.RWMutex // each creation holds it for reading
-	ids            sync.Map
+	contents       map[secretName]ops.SecretPut
+	creating       sync.RWMutex // each creation of a service holds it for reading
+	created        sync.Map     // has the ids of these services
 }
 
-// create creates a service, or takes the one that another deploy of the stack has created since the plan was made.
-func (d *deployment) create(ctx context.Context, c ops.Client, s *service) (ops.Change, error) {
-	d.created.underWay.RLock()
+// maxStores bounds the attempts to store a service whose secrets another deploy keeps replacing.
+const maxStores = 5
+
+// storeBesideRival stores a service. If another deploy has stored other contents for its secrets, the managers have
+// deleted the versions that no service uses yet. The deploy that may take over then stores its own again.
+func (d *deployment) storeBesideRival(ctx context.Context, c ops.Client, s *service) (ops.Change, error) {
+	for attempt := 1; ; attempt++ {
+		changed, err := d.createOrUpdate(ctx, c, s)
+		lacking := wire.ErrorInfoOf(err)
+		isLacking := func(ref model.SecretRef) bool {
+			_, isOwn := d.race.contents[secretName{ref.Kind, ref.Name}]
+			return isOwn && lacking.Kind == ref.Kind.String() && lacking.Name == ref.Name
+		}
+		if !ops.IsNotFound(err) || !slices.ContainsFunc(s.Spec.Task.Secrets, isLacking) {
+			return changed, err
+		}
+		if attempt == maxStores || d.checkMayTakeOver(ctx, s.Spec.Name) != nil {
+			return changed, fmt.Errorf("another client has changed %s %s meanwhile", lacking.Kind, lacking.Name)
+		}
+		s, err = d.withOwnSecrets(ctx, c, s)
+		if err != nil {
+			return changed, err
+		}
+	}
+}
+
+// withOwnSecrets stores the secrets and configs of a service, and returns a copy of it that names their versions.
+func (d *deployment) withOwnSecrets(ctx context.Context, c ops.Client, s *service) (*service, error) {
+	next := *s
+	next.Spec.Task.Secrets = slices.Clone(s.Spec.Task.Secrets)
+	for i, ref := range next.Spec.Task.Secrets {
+		put, isOwn := d.race.contents[secretName{ref.Kind, ref.Name}]
+		if !isOwn {
+			continue
+		}
+		stored, err := c.PutSecret(ctx, put)
+		if err != nil {
+			return nil, err
+		}
+		next.Spec.Task.Secrets[i].Version = stored.Version
+	}
+	return &next, nil
+}
+
+// createOrUpdate stores a service. In place of a new one, it takes the one that another deploy of the stack has created
+// since the plan was made.
+func (d *deployment) createOrUpdate(ctx context.Context, c ops.Client, s *service) (ops.Change, error) {
+	if s.old != nil {
+		return s.store(ctx, c)
+	}
+	d.race.creating.RLock()
 	changed, refusal := s.store(ctx, c)
-	d.created.ids.Store(model.ServiceID(changed.GetId()), true)
-	d.created.underWay.RUnlock()
+	d.race.created.Store(model.ServiceID(changed.GetId()), true)
+	d.race.creating.RUnlock()
 	if refusal == nil {
 		return changed, nil
 	}
@@ -76,20 +127,17 @@ func (d *deployment) create(ctx context.Context, c ops.Client, s *service) (ops.
 
 // checkMayTakeOver returns an error unless this deploy is the later of two first ones.
 func (d *deployment) checkMayTakeOver(ctx context.Context, name string) error {
-	if !d.created.isFirstRelease {
+	if !d.race.isFirstRelease {
 		return overtaken(name)
 	}
-	d.created.underWay.Lock() // the answer for the oldest service may still be on its way
+	d.race.creating.Lock() // the answer for the oldest service may still be on its way
 	all, err := d.client.PollServices(ctx, ops.Labelled(Label(d.releases.stack)))
-	d.created.underWay.Unlock()
-	if err != nil {
+	d.race.creating.Unlock()
+	if err != nil || len(all) == 0 {
 		return err
 	}
-	if len(all) == 0 {
-		return overtaken(name)
-	}
 	oldest := slices.MinFunc(all, func(a, b ops.Service) int { return cmp.Compare(a.Meta.Created, b.Meta.Created) })
-	if _, beganTheStack := d.created.ids.Load(oldest.ID); beganTheStack {
+	if _, beganTheStack := d.race.created.Load(oldest.ID); beganTheStack {
 		return overtaken(name)
 	}
 	return d.checkNotOvertaken(ctx)

@@ -2,6 +2,7 @@ package stack
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -10,6 +11,8 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/swarmnet/swarmnet/client/docker/compose/composetest"
+	"github.com/swarmnet/swarmnet/client/ops"
+	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
@@ -130,5 +133,54 @@ func TestOutdatedPlanIsMadeAgain(t *testing.T) {
 	}
 	if err != nil || !c.has(rivalFile("v2")) {
 		t.Errorf("the later release is not deployed: %v", err)
+	}
+}
+
+// Two deploys could otherwise both fail, if each has stored one of two configs last.
+func TestFirstDeployStoresAReplacedConfigAgain(t *testing.T) {
+	c := newRivalCluster(t)
+	file := func(release string) string {
+		return fmt.Sprintf("configs: {a: {content: %s}, b: {content: %[1]s}}\nservices: {web: {image: app, configs: [a, b]}}", release)
+	}
+	p, err := c.plan(file("v1"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	replaceConfig := func(change Change) {
+		if change.Kind != kindService {
+			return
+		}
+		rival := p.secrets[0].put
+		rival.Data = []byte("v2")
+		if _, err := c.client.PutSecret(t.Context(), rival); err != nil {
+			t.Error(err)
+		}
+	}
+	quiet := func(string, string) {}
+	err = p.Deploy(t.Context(), Progress{Detach: true, Begin: replaceConfig, Show: quiet, End: quiet, Note: func(string) {}})
+	if err != nil || !c.has(file("v1")) {
+		t.Errorf("the service lacks the contents of its file: %v", err)
+	}
+}
+
+func TestJobGetsTheConfigOfItsDeploy(t *testing.T) {
+	c := newRivalCluster(t)
+	file := func(tag string) string {
+		return "configs: {a: {content: own}}\nservices: {job: {image: 'app:" + tag + "', configs: [a], deploy: {mode: replicated-job}}}"
+	}
+	c.deploy(file("v1"))
+	own, _ := c.View().SecretByName(model.KindConfig, "s_a")
+	p, err := c.plan(file("v2"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	rival := ops.SecretPut{Kind: own.Kind, Name: own.Name, Labels: own.Labels, Data: []byte("another")}
+	_, err = c.client.PutSecret(t.Context(), rival)
+	if err = errors.Join(err, deployDetached(t.Context(), p)); err != nil {
+		t.Fatal(err)
+	}
+	job, _ := c.View().ServiceByName("s_job")
+	if job.Spec.Task.Secrets[0].Version != own.Newest().ID {
+		t.Error("the job has the content of another client")
 	}
 }

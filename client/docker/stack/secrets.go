@@ -55,6 +55,7 @@ func (p *Plan) planSecrets(ctx context.Context) error {
 		return p.client.PutSecret(ctx, s.put)
 	})
 	for i, s := range own {
+		p.contents[secretName{s.put.Kind, s.put.Name}] = s.put
 		switch status.Code(errs[i]) {
 		case codes.OK:
 			p.planSecret(s, known[secretName{s.put.Kind, s.put.Name}], trials[i])
