@@ -92,7 +92,8 @@ func (c Client) resolveOnManager(ctx context.Context, req *pb.ImageRequest) (*pb
 }
 
 // ImageVolumes returns the paths of the VOLUME instructions of an image for which no Pin has them. It asks the nodes
-// first, and then the registry if that is allowed. It returns nil and no error if there is nobody else to ask.
+// first, and then the registry if that is allowed. It returns nil if the image cannot be read. That is an error only
+// if the registry limits requests: a digest must also deploy while its registry is down, or open only to the nodes.
 func (c Client) ImageVolumes(ctx context.Context, of *model.Container, askRegistry bool) (*pb.VolumeNames, error) {
 	ref, err := model.ParseImage(of.Image)
 	if err != nil {
@@ -114,5 +115,8 @@ func (c Client) ImageVolumes(ctx context.Context, of *model.Container, askRegist
 		return nil, err
 	}
 	r, err := c.resolveImage(registry.WithLogin(ctx, login), ref, of.Pull)
-	return r.GetVolumes(), err
+	if cmp.Or(model.CauseOf(err).Code, wire.CauseOf(err)) == model.CauseRateLimited {
+		return nil, err
+	}
+	return r.GetVolumes(), nil
 }

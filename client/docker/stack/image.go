@@ -125,8 +125,8 @@ func (p *Plan) specWithImage(s *service, image string) *model.ServiceSpec {
 	return nil
 }
 
-// readImageVolumes reads the volumes of the images for which no lookup has told them. If that fails for an image that
-// is new to the stack, it refuses the deploy, because the data in a VOLUME would end with its task.
+// readImageVolumes reads the volumes of the images for which no lookup has told them. If a rate limit hides those of
+// a new image, it refuses the deploy, because the data in a VOLUME would end with its task.
 func (p *Plan) readImageVolumes(ctx context.Context) {
 	type reading struct {
 		users   []*service

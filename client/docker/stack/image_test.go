@@ -173,6 +173,16 @@ func TestABusyRegistryGivesAWholeImageOrARefusal(t *testing.T) {
 	}
 }
 
+func TestADigestDeploysWithAWarningWhileItsRegistryIsDown(t *testing.T) {
+	r := newWithRegistry(t)
+	digest := r.PushStub("1", "/data", "amd64")
+	r.Set(registrytest.Faults{Status: http.StatusServiceUnavailable, RetryAfter: "3600"})
+	p, err := r.planVersions(ResolveAlways, "@"+digest)
+	if err != nil || !strings.Contains(fmt.Sprint(p.Warnings), unreadImageWarning) {
+		t.Errorf("got %v, with the warnings %v", err, p.Warnings)
+	}
+}
+
 func TestTheOldTagDeploysWithoutTheRegistry(t *testing.T) {
 	for name, release := range map[string][]string{"half done": {":2", ":1"}, "done": {":2", ":2"}} {
 		t.Run(name, func(t *testing.T) {
