@@ -18,12 +18,12 @@ func TestContainersWithTheLogDriverNoneLeaveNoOutput(t *testing.T) {
 	p.sh("n1", `cat >/run/stack.yml <<-'EOF'
 	x-job: &job {image: "`+image+`", dns: 127.0.0.9, deploy: {mode: replicated-job}}
 	services:
-	  quiet: {<<: *job, command: [printf, "%s-%s\\n", not, kept], logging: {driver: none}}
-	  loud: {<<: *job, command: [printf, "%s-%s\\n", is, kept]}
+	  quiet: {<<: *job, command: [sh, -c, echo not-kept], logging: {driver: none}}
+	  loud: {<<: *job, command: [sh, -c, echo is-kept]}
 	EOF`)
 	p.types("n1", "stack deploy -c /run/stack.yml s")
 	p.types("n1", "service logs s_loud", "is-kept")
-	p.types("n1", "run --name box --dns 127.0.0.9 --log-driver none --image "+image+" printf %s-%s not kept", "not-kept")
+	p.types("n1", "run --name box --dns 127.0.0.9 --log-driver none --image "+image+" sh -c 'echo not-kept'", "not-kept")
 	p.sh("n1", "(swarmnet service logs s_quiet; swarmnet logs box) >/run/out; absent -r not-kept /run/out "+
 		p.Dir()+"/n1/data/task-logs")
 }
