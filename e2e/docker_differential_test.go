@@ -36,7 +36,9 @@ var intendedKinds = []*regexp.Regexp{
 	regexp.MustCompile(`NodeLoss\.Action: was "wait", is ""$`),
 	// A task goes to the node that has its relative paths, and must not create them on another one.
 	regexp.MustCompile(`swarmnet\.relative-binds\]: was "", is `),
-	regexp.MustCompile(`plan of .*Mounts\[/(settings|Proxyfile)\]\.CreateSource: was "true", is ""$`),
+	regexp.MustCompile(`plan of .*Mounts\[/settings\]\.CreateSource: was "true", is ""$`),
+	// This file has network_mode: host, which is refused instead of ignored.
+	regexp.MustCompile(`^(status|plan) of .*applications/searxng\.yml: .*, is "1?"$`),
 }
 
 // These are the stages at which two versions are compared.
