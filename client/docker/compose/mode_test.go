@@ -20,6 +20,15 @@ func TestAModeIsDecimalUnlessItMayBeOctal(t *testing.T) {
 			t.Errorf("%d is not read as %#[1]o: %v", mode, err)
 		}
 	}
+	for _, mode := range usual {
+		_, s, err := composetest.New("/", fmt.Sprintf(file, fmt.Sprintf("'%o'", mode))).Read()
+		if err != nil || s.Services[0].Spec.Task.Secrets[0].Mode != mode {
+			t.Errorf("the text %o is not read as octal: %v", mode, err)
+		}
+	}
+	if _, _, err := composetest.New("/", fmt.Sprintf(file, "'256'")).Read(); err == nil {
+		t.Error("the text 256 makes a secret writable for all")
+	}
 	for _, mode := range append(usual, 0o404, 0o604, 0o705, 0o1777) {
 		if _, _, err := composetest.New("/", fmt.Sprintf(file, fmt.Sprintf("%o", mode))).Read(); err == nil {
 			t.Errorf("%o is accepted as a decimal number", mode)

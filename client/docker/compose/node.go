@@ -175,7 +175,7 @@ func (r *reader) cpus(n *node) int64 {
 }
 
 // permissions returns a file's mode. A number without a leading zero is decimal, as YAML has it and as
-// `docker stack config` prints it. It is refused if its author may have meant it as octal.
+// `docker stack config` prints it. A text is octal. Either is refused if its author may have meant the other.
 func (r *reader) permissions(n *node) uint32 {
 	base := 8
 	if n.tag == "!!int" {
@@ -184,11 +184,18 @@ func (r *reader) permissions(n *node) uint32 {
 	v, err := strconv.ParseUint(strings.Replace(n.text, "0o", "0", 1), base, 12)
 	r.want(n, err == nil, "a mode such as 0440")
 	asOctal, octalErr := strconv.ParseUint(n.text, 8, 12)
-	hasTwoReadings := err == nil && octalErr == nil && asOctal != v
-	meansDecimal := (isPlausibleMode(v) && !isPlausibleMode(asOctal)) || v == 0o777 // nobody means 0511
-	if hasTwoReadings && !meansDecimal {
+	asDecimal, _ := strconv.ParseUint(n.text, 10, 64)
+	hasTwoReadings := err == nil && octalErr == nil && n.text[0] != '0' && asOctal != asDecimal
+	// Nobody means 0511.
+	meansDecimal := (isPlausibleMode(asDecimal) && !isPlausibleMode(asOctal)) || asDecimal == 0o777
+	switch isDecimal := base == 0; {
+	case !hasTwoReadings, isDecimal == meansDecimal:
+	case isDecimal:
 		r.refuse(n.Place, "YAML reads %s as a decimal number: write 0%[1]s if you mean it as chmod does, or else %#[2]o",
-			n.text, v)
+			n.text, asDecimal)
+	default:
+		r.refuse(n.Place, "the text %s is octal, which gives an odd mode: write %#o, or 0%[1]s if you mean that",
+			n.text, asDecimal)
 	}
 	return uint32(v)
 }
