@@ -61,6 +61,11 @@ func (c Client) PinTask(ctx context.Context, task *model.TaskSpec, before string
 	return pin, nil
 }
 
+// PollPin is PinTask for a deploy that has begun. It outlasts an election, and the loss of a manager that does the lookup.
+func (c Client) PollPin(ctx context.Context, task *model.TaskSpec, before string) (Pin, error) {
+	return repeat(ctx, c, isUnanswered, func() (Pin, error) { return c.PinTask(ctx, task, before) })
+}
+
 // resolveImage asks the node's daemon, if there is one.
 func (c Client) resolveImage(ctx context.Context, ref model.ImageRef, pull model.PullPolicy,
 ) (*pb.ResolveImageResponse, error) {

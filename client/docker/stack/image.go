@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/storage/imagetags"
 	"github.com/swarmnet/swarmnet/internal/util/parallel"
@@ -64,7 +67,7 @@ func (p *Plan) pinImages(ctx context.Context) {
 	}
 	all := slices.SortedFunc(maps.Values(lookups), func(a, b *lookup) int { return a.users[0].Line - b.users[0].Line })
 	_ = parallel.Each(all, func(l *lookup) error { // each has its own error
-		l.pin, l.err = p.client.PinTask(ctx, &l.task, l.before)
+		l.pin, l.err = p.client.PollPin(ctx, &l.task, l.before)
 		return nil
 	})
 	fix := p.flagWithoutRegistry(all)
@@ -73,7 +76,9 @@ func (p *Plan) pinImages(ctx context.Context) {
 		if l.pin.Warning != "" {
 			p.warn(at, "%s", l.pin.Warning)
 		}
-		if l.err != nil {
+		if status.Code(l.err) == codes.Unavailable { // the managers, and not the registry
+			p.refuse(at, "%s", ops.Message(l.err))
+		} else if l.err != nil {
 			p.refuse(at, "%s (%s)", ops.Message(l.err), fix)
 		}
 		p.describeImage(l.task.Image(), l.pin.Source)

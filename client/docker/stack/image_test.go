@@ -8,9 +8,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 
 	"github.com/swarmnet/swarmnet/client/docker/compose/composetest"
 	"github.com/swarmnet/swarmnet/internal/testing/registrytest"
@@ -143,6 +146,29 @@ func TestAnImageCostsOneLookup(t *testing.T) {
 	if got := r.limit(nil); !slices.Equal(got, requestsOfAnImage) {
 		t.Errorf("the requests are %q, want %q", got, requestsOfAnImage)
 	}
+}
+
+// duringElection is a connection on which the first lookup of a tag finds no leader.
+type duringElection struct {
+	grpc.ClientConnInterface
+	isOver *atomic.Bool
+}
+
+func (c duringElection) Invoke(ctx context.Context, method string, in, out any, opts ...grpc.CallOption) error {
+	if method == pb.ImageTags_GetTag_FullMethodName && !c.isOver.Swap(true) {
+		return status.Error(codes.Unavailable, "the 3 managers have no leader at the moment")
+	}
+	return c.ClientConnInterface.Invoke(ctx, method, in, out, opts...)
+}
+
+func TestALookupOutlastsAnElection(t *testing.T) {
+	r := newWithRegistry(t)
+	conn, _ := r.client.Dial(t.Context())
+	electing := duringElection{conn, new(atomic.Bool)}
+	r.client.Dial = func(context.Context) (grpc.ClientConnInterface, error) { return electing, nil }
+	digest := r.PushStub("1", "/data", "amd64")
+	p, err := r.planVersions(ResolveAlways, ":1")
+	r.expect(p, err, digest, "/data", "linux/amd64")
 }
 
 func TestAnImageForOtherArchitecturesKeepsItsVolume(t *testing.T) {
