@@ -70,7 +70,8 @@ func (s stacks) life() {
 	s.run(0, "swarmnet __complete stack ps S", "Shop")
 	s.run(1, "swarmnet stack ps shop", `stack "shop" has no services`)
 
-	s.keeps(1, after, "after.yml:3: services.web.ports: port 8082/tcp is in use by service Shop_gone")
+	s.keeps(1, after, "after.yml:3: services.web.ports: port 8082/tcp is in use by service Shop_gone",
+		"`swarmnet service update --publish-take 8082:80/tcp Shop_web`")
 	s.file("open.yml", idle+`services: {api: *idle, added: {<<: *idle, ports: ["8081:80"], x-swarmnet: {allow-from: any}}}`)
 	s.keeps(0, "swarmnet stack deploy -c open.yml --dry-run Shop", "Shop_api keeps its network policy", "create service Shop_added")
 	s.keeps(1, "sed 's/, x-swarmnet: {allow-from: any}//' open.yml | swarmnet stack deploy -c - Shop", "which has a network policy")
