@@ -54,7 +54,19 @@ func TestKernelTaskEndsThoughItsShimIsStalled(t *testing.T) {
 	t.Parallel()
 	e := startTrapping(t, model.TaskSpec{}, 0, ":")
 	signalShim(t, e, syscall.SIGSTOP)
-	_ = e.Stop("t1", "", time.Millisecond) // it gets no answer
+	_ = e.Stop("t1", "", time.Millisecond) // it gets no answer, unless that is quicker than the signal
+	waitEnd(t, e, "t1")
+}
+
+func TestKernelTaskEndsThoughItsShimStallsDuringTheStop(t *testing.T) {
+	t.Parallel()
+	e := startTrapping(t, model.TaskSpec{}, 0, ":")
+	if err := e.Stop("t1", "", 2*time.Second); err != nil {
+		t.Fatal(err)
+	}
+	if h, err := e.get("t1"); err == nil {
+		_ = syscall.Kill(h.record().ShimPID, syscall.SIGSTOP) // on a slow machine, it has ended
+	}
 	waitEnd(t, e, "t1")
 }
 

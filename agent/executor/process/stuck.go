@@ -37,8 +37,12 @@ func (h *holding) watchStart(followed <-chan struct{}) {
 	}
 }
 
-func (h *holding) killIfStarting() {
-	if h.record().Phase == executor.Starting {
+// killIfStuck kills a shim that should have killed its workload by now. Its start hangs, or it has stalled since it
+// acknowledged the stop.
+func (h *holding) killIfStuck() {
+	rec := h.record()
+	isUnharmed := rec.Phase == executor.Running && !rec.Exiting && rec.PID > 0 && !procfs.Dying(rec.PID)
+	if rec.Phase == executor.Starting || isUnharmed {
 		h.killShim()
 	}
 }
