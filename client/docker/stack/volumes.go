@@ -114,7 +114,7 @@ func checkMayRemove(ctx context.Context, c ops.Client, volumes []nodeVolume) err
 	return nil
 }
 
-// releasePatience is how long a node may need to let go of a task that has ended.
+// releasePatience is how long a node may need to let go of a task that has ended, or to report a deletion.
 const releasePatience = 5 * time.Second
 
 // removeVolumes deletes each volume that no other service or container uses.
@@ -123,9 +123,31 @@ func removeVolumes(ctx context.Context, c ops.Client, volumes []nodeVolume, begi
 	for _, v := range volumes {
 		begin(Change{Action: Removal, Kind: "volume", Name: what(v)})
 	}
-	return parallel.Each(volumes, func(v nodeVolume) error {
+	err := parallel.Each(volumes, func(v nodeVolume) error {
 		return explained("remove volume "+what(v), v.delete(ctx, c))
 	})
+	if err == nil && volumes != nil {
+		awaitReportedAsGone(ctx, c, volumes)
+	}
+	return err
+}
+
+// awaitReportedAsGone gives the nodes time to report some deletions. Until then, a deploy would expect the old data.
+func awaitReportedAsGone(ctx context.Context, c ops.Client, deleted []nodeVolume) {
+	isDeleted := map[string]bool{}
+	for _, v := range deleted {
+		isDeleted[model.VolumeCopyID(v.name, v.node)] = true
+	}
+	isStale := func(v *pb.ClusterVolume) bool {
+		id := model.VolumeCopyID(nameOf(v), model.NodeID(v.GetCopy().GetNode()))
+		return isDeleted[id] && v.GetCopy().GetReport().GetHasData()
+	}
+	for began := time.Now(); time.Since(began) < releasePatience; {
+		known, _ := clusterVolumes(ctx, c) // the volumes are gone in any case
+		if !slices.ContainsFunc(known, isStale) || !wake.Sleep(ctx, pollPeriod) {
+			return
+		}
+	}
 }
 
 func (v nodeVolume) delete(ctx context.Context, c ops.Client) error {
