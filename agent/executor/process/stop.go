@@ -45,7 +45,7 @@ func (e *Executor) Stop(id model.TaskID, signal string, grace time.Duration) err
 // stop tells the shim to stop its workload. A shim that does not answer, or does not act, is killed after grace.
 func (h *holding) stop(sig syscall.Signal, grace time.Duration) error {
 	err := h.ask(request{Op: "stop", Signal: int(sig), Grace: grace}, writeTimeout)
-	_ = h.freezer().Thaw()                                   // it may have ended
+	_ = h.freezer().Thaw() // it may have ended
 	if err == nil {
 		// With two timers, a shim that was frozen together with the daemon still gets its margin.
 		time.AfterFunc(grace, func() { time.AfterFunc(killMargin, h.killIfStuck) })
