@@ -3,6 +3,8 @@ package rawfd
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
+	"io"
 	"net"
 	"os"
 
@@ -23,6 +25,11 @@ func Rights(files []*os.File) []byte {
 func Receive(c *net.UnixConn, v any, most int) (files []*os.File, err error) {
 	buf, oob := make([]byte, most), make([]byte, unix.CmsgSpace(8*4))
 	n, oobn, _, _, err := c.ReadMsgUnix(buf, oob)
+	// The kernel first looks at the queue, and then for the end. So it reports the end too early if the peer sends its
+	// last packet and closes in between.
+	if errors.Is(err, io.EOF) {
+		n, oobn, _, _, err = c.ReadMsgUnix(buf, oob)
+	}
 	if err != nil || n == 0 { // with SOCK_SEQPACKET, that is the only sign of the end
 		return nil, cmp.Or(err, net.ErrClosed)
 	}
