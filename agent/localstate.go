@@ -57,18 +57,19 @@ func (a *Agent) AwaitUsable(ctx context.Context) (err error) {
 	return err
 }
 
-// firstPassTimeout limits AwaitFirstPass.
-const firstPassTimeout = 10 * time.Second
+// passTimeout limits AwaitPass.
+const passTimeout = 10 * time.Second
 
-// AwaitFirstPass waits until the agent has tried to apply its networks and published ports, if it is about to. Before
-// that, the host lacks settings although nothing is wrong.
-func (a *Agent) AwaitFirstPass(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, firstPassTimeout)
+// AwaitPass waits until the agent has tried to apply its present networks, and its first published ports. Before that,
+// the host may lack settings although nothing is wrong.
+func (a *Agent) AwaitPass(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, passTimeout)
 	defer cancel()
+	present := max(1, a.fabricLoop.Status().Wanted)
 	poll(ctx, func() bool {
 		fabric, mesh := a.fabricLoop.Status(), a.meshLoop.Status()
 		if fabric.Wanted != 0 {
-			return fabric.Err != nil || (fabric.Tried != 0 && mesh.Tried != 0)
+			return fabric.Err != nil || (fabric.Tried >= present && mesh.Tried != 0)
 		}
 		_, hasAssignments := a.currentAssignments()
 		_, err := a.parts.fabric.UnderlayMTU()

@@ -52,6 +52,8 @@ type Config struct {
 	Published []uint16
 	// PingGossip sends one gossip probe over UDP. It is nil without a running daemon.
 	PingGossip func(model.Node) error
+	// AwaitPass returns when the agent has ended its present change of the networks. It may be nil.
+	AwaitPass func(context.Context)
 	// Ask makes another node call Answer for this one. It is nil without a running daemon.
 	Ask func(context.Context, model.Node, Request) (Reply, error)
 	// Checkup is set if a manager examines many nodes. It compares their probes, and cannot wait long. A published
@@ -127,6 +129,8 @@ func (o *observer) skipped(check string, err error) {
 		doctor.Finding{Check: check, Found: "cannot be checked: " + err.Error(), Cure: cure})
 }
 
+const forwarding6 = "net/ipv6/conf/all/forwarding"
+
 func (o *observer) observe(ctx context.Context) {
 	f := o.facts
 	f.Clock = clock()
@@ -140,7 +144,7 @@ func (o *observer) observe(ctx context.Context) {
 	f.ForwardsByLink, _ = nl.SysctlsAre(host.NS(), [][2]string{
 		{nl.DefaultForwarding, "1"}, {"net/ipv4/conf/" + overlaykernel.HostLink + "/forwarding", "1"},
 	})
-	f.Forward6, _ = host.GetSysctl("net/ipv6/conf/all/forwarding")
+	f.Forward6, _ = host.GetSysctl(forwarding6)
 	if v, err := host.GetSysctl(nl.IdleTCPKey); err == nil {
 		seconds, _ := strconv.Atoi(v) //nolint:errcheck // the kernel's own number
 		f.IdleTCP = time.Duration(seconds) * time.Second
@@ -156,6 +160,12 @@ func (o *observer) observe(ctx context.Context) {
 	f.BridgeNF = bridgeNetfilter(host)
 	if c, err := nl.Open(o.cfg.fabric()); err == nil {
 		f.HasFabric, f.FabricNF, f.FabricHasIPv6 = true, bridgeNetfilter(c), hasIPv6Network(c)
+		// The pass that adds the first IPv6 network turns forwarding on last.
+		mayBeUnderWay := f.FabricHasIPv6 && f.Forward6 == "0"
+		if mayBeUnderWay && o.cfg.AwaitPass != nil {
+			o.cfg.AwaitPass(ctx)
+			f.Forward6, _ = host.GetSysctl(forwarding6)
+		}
 		f.Conntrack.Fabric, _ = c.CountFlows()
 		f.Conntrack.Dropped += droppedFlows(c)
 		f.Capacity = capacity(host, c)

@@ -100,6 +100,7 @@ func observeHost(ctx context.Context, cfg Config, daemonErr string, running Runn
 		if running.agent != nil {
 			set = running.agent.Assigned()
 			observeCfg.PingGossip, observeCfg.Ask = running.agent.PingGossip, probeRequester(running.agent)
+			observeCfg.AwaitPass = running.agent.AwaitPass
 		} else if saved, err := StoredAssignments(cfg.DataDir); err == nil {
 			set = saved
 		}

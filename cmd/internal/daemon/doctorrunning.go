@@ -17,7 +17,7 @@ import (
 
 func (s *localServer) Doctor(ctx context.Context, _ *pb.DoctorRequest) (*pb.DoctorResponse, error) {
 	if m, a := s.d.memberAndAgent(); m != nil && a != nil { // it may have joined a moment ago
-		a.AwaitFirstPass(ctx)
+		a.AwaitPass(ctx)
 	}
 	resp := &pb.DoctorResponse{}
 	ofHost := Doctor(ctx, s.d.cfg, calledByDaemon, s.runningFacts())
