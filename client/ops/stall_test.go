@@ -15,7 +15,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// heldService is a manager whose service has one state for a while, and then converges.
+// heldService is a fake manager with one service. That keeps its state for a while, and then converges.
 type heldService struct {
 	grpc.ClientConnInterface
 	Service
@@ -119,7 +119,9 @@ func TestOnlyAWaitWithoutProgressEnds(t *testing.T) {
 			quiet := func(string) {}
 			changed := Change{Service: wire.ServiceToProto(m.Service.Service), Unchanged: c.unchanged}
 			err := client.WaitForService(t.Context(), changed, Waiting{Show: quiet, End: quiet, Note: quiet})
-			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			hasWrongOutcome := (err == nil) != (c.want == "")
+			hasWrongMessage := err != nil && !strings.Contains(err.Error(), c.want)
+			if hasWrongOutcome || hasWrongMessage {
 				t.Errorf("%s: got %v, want %q", name, err, c.want)
 			}
 		})

@@ -49,7 +49,7 @@ func (c Client) WaitForService(ctx context.Context, changed Change, w Waiting) e
 	return status.ErrorProto(unanswered)
 }
 
-// StrandedError ends the wait for an unchanged service that has run, and whose slots all wait for a node now.
+// StrandedError ends the wait for an unchanged service. It has run before, but all its slots now wait for a node.
 type StrandedError struct{ Service, Reason string }
 
 func (e StrandedError) Error() string { return "service " + e.Service + " does not run: " + e.Reason }

@@ -92,7 +92,7 @@ func fromRequest(n int) func(int) string {
 	return func(number int) string { return map[bool]string{true: "3600"}[number >= n] }
 }
 
-// planVersions plans a stack whose services a, b and so on have versions of the image, such as :1.
+// planVersions plans a stack with one service for each version of the image, such as :1. They are named a, b and so on.
 func (r *withRegistry) planVersions(resolve Resolve, versions ...string) (*Plan, error) {
 	r.t.Helper()
 	text := "services:\n"

@@ -52,7 +52,7 @@ type race struct {
 	created        sync.Map     // has the ids of these services
 }
 
-// maxStores bounds the attempts to store a service whose secrets another deploy keeps replacing.
+// maxStores limits the attempts to store a service. An attempt fails if another deploy has just replaced its secrets.
 const maxStores = 5
 
 // storeBesideRival stores a service. If another deploy has stored other contents for its secrets, the managers have

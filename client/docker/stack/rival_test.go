@@ -18,7 +18,7 @@ import (
 
 const rivalServices = 30
 
-// rivalFile returns a stack whose first service is the same in all releases.
+// rivalFile returns the stack file of a release. Its first service is the same in all releases.
 func rivalFile(release string) string {
 	text := "networks: {back: {ipam: {config: [{subnet: 10.9.0.0/24}]}}}\n" +
 		"configs: {page: {content: " + release + "}}\nservices:\n  db: {image: db, networks: [back]}\n"
