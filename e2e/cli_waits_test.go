@@ -125,9 +125,10 @@ func TestE2EEncryptionWaitsForATaskWithoutItsDaemon(t *testing.T) {
 	c.sh("n1", `swarmnet network create -d overlay --attachable app; swarmnet network create -d overlay other
 		swarmnet service create --name db --network app --on-node-loss wait --constraint node.hostname==n2 -- swarmnet whoami
 		swarmnet run -d --name client --network app -- sleep 1d`)
+	const ask = "swarmnet exec client -- swarmnet probe get http://db/"
+	c.scriptSays("n1", ask, "db.1") // without its daemon, n2 could not learn of the client
 	c.succeeds(c.Stop("n2", true))
 	c.awaitNode("n2", "down")
-	const ask = "swarmnet exec client -- swarmnet probe get http://db/"
 	c.scriptSays("n1", ask, "db.1")
 	c.sh("n1", "swarmnet network update --encrypted other")
 
