@@ -88,6 +88,8 @@ const (
 	// DataLevel is the level from which nodes report which anonymous volumes and bind mounts hold data, and the managers
 	// place tasks by that.
 	DataLevel = 12
+	// PlanLevel is the level from which a log entry of the leader's plan applies whole, or not at all.
+	PlanLevel = 12
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

@@ -12,8 +12,8 @@ func Apply(s *State, c Command, m Meta) (*State, Result, []Change) {
 	return x.commit(), r, x.changes
 }
 
-// Batch is one log entry. Its commands are applied in order and independently: a rejected command does not affect the
-// others.
+// Batch is one log entry. Its commands are applied in order. Without Plan they are independent: a rejected command does
+// not affect the others.
 type Batch struct {
 	At       time.Time
 	Actor    string
@@ -23,6 +23,9 @@ type Batch struct {
 	Level uint32
 	// ClockStep is the amount by which the leader's clock, which gave At, has jumped since the previous entry.
 	ClockStep time.Duration
+	// Plan is set if the commands belong to a plan of the leader. They then apply together, or not at all: see plan.go.
+	// It is not encoded below model.PlanLevel.
+	Plan *PlanBasis
 }
 
 // ApplyBatch applies a log entry. If the State remembers that the entry was applied before, ApplyBatch returns s itself
@@ -63,12 +66,22 @@ func (es *Entries) Apply(b Batch, entryID [16]byte) ([]Result, []Change, error) 
 	es.changed = true
 	x.m = Meta{At: b.At, Actor: b.Actor, Origin: b.Origin, ID: entryID}
 	revisionBefore := x.s.revision
-	results := make([]Result, len(b.Commands))
-	for i, c := range b.Commands {
-		results[i] = x.do(c)
+	var results []Result
+	if b.Plan != nil {
+		results = es.applyPlan(b.Commands, b.Plan) // replaces es.x
+	} else {
+		results = es.applyEach(b.Commands)
 	}
-	x.recordResults(entryID, encodeResults(revisionBefore, results))
-	return results, x.changes, nil
+	es.x.recordResults(entryID, encodeResults(revisionBefore, results))
+	return results, es.x.changes, nil
+}
+
+func (es *Entries) applyEach(cmds []Command) []Result {
+	results := make([]Result, len(cmds))
+	for i, c := range cmds {
+		results[i] = es.x.do(c)
+	}
+	return results
 }
 
 // Commit returns the State after the entries. The Entries must not be used afterwards.
@@ -85,6 +98,7 @@ type Draft struct {
 	base     *State
 	x        *tx
 	commands []Command
+	joined   []bool // see Joined
 	rejected int
 }
 
@@ -99,13 +113,26 @@ func NewDraft(s *State, now time.Time) *Draft {
 func (d *Draft) Do(c Command) Result {
 	r := d.x.do(c)
 	if r.Changed {
-		d.commands = append(d.commands, c)
+		d.commands, d.joined = append(d.commands, c), append(d.joined, false)
 	}
 	if r.Err != nil {
 		d.rejected++
 	}
 	return r
 }
+
+// Step calls f, and makes one step of the commands that it adds. They get into the same log entry, so that none applies
+// without the others. Any other command is a step by itself.
+func (d *Draft) Step(f func()) {
+	first := len(d.commands)
+	f()
+	for i := first + 1; i < len(d.commands); i++ {
+		d.joined[i] = true
+	}
+}
+
+// Joined reports for each of Commands whether it belongs to the same step as the one before it.
+func (d *Draft) Joined() []bool { return d.joined }
 
 // View returns the State after the commands so far. It is only valid until the next Do, so no iteration over it may
 // continue past that call.

@@ -142,6 +142,11 @@ func (c AdvanceNetwork) apply(x *tx) *Rejection {
 	switch {
 	case r != nil:
 		return r
+	case x.isDraftRevision(c.Version):
+		// The same plan has changed the network. No node can have applied that, so the planner had none to wait for.
+		if len(x.s.Lagging(n)) > 0 {
+			return reject(FailedPrecondition, "a node has come back, and has yet to apply network %s", n.Spec.Name)
+		}
 	case n.Meta.Updated != c.Version:
 		return reject(FailedPrecondition, "network %s was changed meanwhile", n.Spec.Name)
 	}

@@ -151,6 +151,12 @@ func (c FinishSubnets) apply(x *tx) *Rejection {
 	switch {
 	case r != nil:
 		return r
+	case x.isDraftRevision(c.Version):
+		// The same plan has changed the network. No node can have applied that, so the planner had none to wait for.
+		opens := func(sub model.Subnet) bool { return sub.Adding && slices.Contains(c.Subnets, sub.Prefix) }
+		if slices.ContainsFunc(n.Subnets, opens) && len(x.s.Unaware(n)) > 0 {
+			return reject(FailedPrecondition, "a node has joined network %s, and has yet to learn its subnets", n.Spec.Name)
+		}
 	case n.Meta.Updated != c.Version:
 		return reject(FailedPrecondition, "network %s was changed meanwhile", n.Spec.Name)
 	}

@@ -199,6 +199,16 @@ func FuzzDecodeBatch(f *testing.F) {
 		f.Add(data)
 	}
 	start := populated(f)
+	drain := SetDesired{Task: id[model.TaskID]("task"), Desired: model.DesireDraining}
+	for _, basis := range []PlanBasis{{}, {Revision: start.Revision()}, {Revision: 3, Own: []RevisionRange{{5, 9}, {20, 1}}}} {
+		for _, c := range everyCommand() {
+			data, err := EncodeBatch(Batch{At: epoch, Commands: []Command{drain, c}, Plan: &basis})
+			if err != nil {
+				f.Fatal(err)
+			}
+			f.Add(data)
+		}
+	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		b, err := DecodeBatch(data)
 		if err != nil {

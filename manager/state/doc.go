@@ -8,7 +8,7 @@
 //
 // A command checks everything before it writes anything, so a rejected command leaves the State unchanged. Planners
 // propose exact results, such as "this endpoint gets 10.0.1.7". Apply checks them again and rejects those that are no
-// longer possible.
+// longer possible. The commands in one log entry of a plan apply together, or not at all: see plan.go.
 //
 // Each command's apply method works on a transaction, x. In it, x.s is the State that is being modified, and x.m has
 // the time and the actor of the log entry. During an upgrade, managers of two versions must get the same result, so

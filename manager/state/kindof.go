@@ -39,6 +39,7 @@ type kindOf[T any, M proto.Message] struct {
 type kind interface {
 	types() (reflect.Type, protoreflect.MessageDescriptor)
 	describe(Object) (k Kind, id, name string)
+	meta(Object) model.Meta
 	shownFields() []string
 	share(*State)
 	lastChange(*State) time.Time
@@ -64,6 +65,9 @@ func describe(o Object) (k Kind, id, name string) {
 	}
 	return "", "", ""
 }
+
+// metaOf returns the Meta of a stored object.
+func metaOf(o Object) model.Meta { return kindByType[reflect.TypeOf(o)].meta(o) }
 
 // snapshotField returns the field of SnapshotItem for the objects of a kind.
 func snapshotField(k kind) protoreflect.FieldDescriptor {
@@ -97,6 +101,12 @@ func (k *kindOf[T, M]) describe(o Object) (_ Kind, id, name string) {
 		return k.displayKind(*v), id, name
 	}
 	return k.name, id, name
+}
+
+func (k *kindOf[T, M]) meta(o Object) model.Meta {
+	v := o.(T)
+	_, meta := k.idAndMeta(&v)
+	return *meta
 }
 
 func (k *kindOf[T, M]) shownFields() []string { return k.eventFields }

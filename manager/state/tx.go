@@ -23,7 +23,8 @@ type tx struct {
 	// isDraft skips the hash and the changes, because planners do not need them.
 	isDraft         bool
 	limit           draftLimit
-	commandChanged  bool // the current command has changed something
+	plan            *PlanBasis // set during an entry of a plan
+	commandChanged  bool       // the current command has changed something
 	result          Result
 	changes         []Change
 	expectedChanges int // the likely number of changes
