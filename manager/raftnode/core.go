@@ -33,6 +33,7 @@ type core struct {
 	full       bool   // the disk has no room for entries
 	sentToLog  uint64 // index of the last entry that was passed to the log
 	proposals  proposals
+	reserved   *reservation // nil if there is none
 	writes     writes
 	reads      reads
 	audits     audits

@@ -97,6 +97,12 @@ func (ps *proposals) enqueue(p *proposal) {
 	}
 }
 
+// markSent takes a proposal out of the queue that was passed to raft out of turn.
+func (ps *proposals) markSent(p *proposal, now uint64) {
+	p.queue, p.sent = false, now
+	ps.unsent = slices.DeleteFunc(ps.unsent, func(o *proposal) bool { return o == p })
+}
+
 // finish answers a proposal, if it came from this node.
 func (ps *proposals) finish(id [16]byte, r result) {
 	if p := ps.pending[id]; p != nil {
@@ -182,6 +188,9 @@ func (ps *proposals) batch() []*proposal {
 // every member. A leader therefore collects proposals while its log is being written, and passes them to raft together.
 func (c *core) propose() {
 	if _, stamps := c.stamper(); c.writing() || stamps && !c.current() {
+		return
+	}
+	if !c.proposeReserved() {
 		return
 	}
 	c.proposeForwarded()
