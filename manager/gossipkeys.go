@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -23,11 +22,11 @@ type gossipKeySchedule struct {
 	since time.Time // when this leader first saw keys
 }
 
-// extend adds the next step to a plan if it is due, and otherwise its time.
-func (g *gossipKeySchedule) extend(plan *planner.Result, view *state.State, now time.Time) {
+// next returns the next step if it is due, and otherwise its time. Both are zero if the cluster has no keys.
+func (g *gossipKeySchedule) next(view *state.State, now time.Time) (state.Command, time.Time) {
 	c, _ := view.Cluster()
 	if len(c.GossipKeys) == 0 {
-		return
+		return nil, time.Time{}
 	}
 	if !slices.EqualFunc(g.keys, c.GossipKeys, func(a, b model.GossipKey) bool { return a.ID == b.ID }) {
 		g.keys, g.since = c.GossipKeys, now
@@ -38,17 +37,14 @@ func (g *gossipKeySchedule) extend(plan *planner.Result, view *state.State, now 
 		due = g.since.Add(gossipKeyPause)
 	}
 	if due.After(now) {
-		if plan.Next.IsZero() || due.Before(plan.Next) {
-			plan.Next = due
-		}
-		return
+		return nil, due
 	}
 	var step state.AdvanceGossipKeys
 	if !expiry.After(now) {
 		step.NewKey = make([]byte, 32)
 		rand.Read(step.NewKey) // never fails: crypto/rand ends the process instead
 	}
-	plan.Commands = slices.Insert(plan.Commands, 0, state.Command(step))
+	return step, time.Time{}
 }
 
 // gossipKeyExpiry returns the time at which a new key is due.

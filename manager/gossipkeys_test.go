@@ -8,7 +8,6 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/version"
-	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -55,20 +54,19 @@ func (w *keyWorld) keys() (ids []uint32) {
 // pass lets time pass. Nodes before and after each step must understand each other.
 func (w *keyWorld) pass(d time.Duration) {
 	for end := w.now.Add(d); ; {
-		var plan planner.Result
-		w.schedule.extend(&plan, w.s, w.now)
+		step, due := w.schedule.next(w.s, w.now)
 		switch {
-		case len(plan.Commands) > 0:
+		case step != nil:
 			before := w.keys()
-			w.do(plan.Commands[0])
+			w.do(step)
 			if after := w.keys(); !slices.Contains(before, after[0]) || !slices.Contains(after, before[0]) {
 				w.t.Fatalf("keys %v follow %v", after, before)
 			}
-		case plan.Next.IsZero() || plan.Next.After(end):
+		case due.IsZero() || due.After(end):
 			w.now = end
 			return
 		default:
-			w.now = plan.Next
+			w.now = due
 		}
 	}
 }

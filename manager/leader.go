@@ -3,10 +3,12 @@ package manager
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/swarmnet/swarmnet/manager/agenda"
 	"github.com/swarmnet/swarmnet/manager/planner"
 	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/manager/state"
@@ -15,9 +17,10 @@ import (
 const (
 	// planRetry is the pause after a plan that could not be proposed.
 	planRetry = 500 * time.Millisecond
-	// planBatch is the number of commands that are proposed together. Other changes can be committed between two
-	// batches. Propose limits their size.
-	planBatch = 100
+	// refusalsBeforeReserving is the number of plans in a row that may be refused before other changes must wait for one.
+	refusalsBeforeReserving = 2
+	// reserveFor limits that wait, so that those changes are still answered in time.
+	reserveFor = answerTimeout / 2
 )
 
 // followLeadership runs the leader's work during each term in which this manager leads. It ends the work of one term
@@ -70,59 +73,133 @@ func (m *Manager) beginTerm(ctx context.Context, term uint64) (end func() error)
 	}
 }
 
+// planLoop is the state of the leader's planning during one term.
+type planLoop struct {
+	m        *Manager
+	clock    planClock
+	keys     gossipKeySchedule
+	planners planner.Follower
+	refusals int // of the latest plans, in a row
+}
+
 // plan runs the planners whenever the state has changed or a timer is due, and proposes their commands. It starts a new
 // plan only when the result of the previous one is known.
 func (m *Manager) plan(ctx context.Context, term uint64) error {
-	clock := planClock{m: m, term: term}
-	var keys gossipKeySchedule
-	var planners planner.Follower
+	l := planLoop{m: m, clock: planClock{m: m, term: term}}
 	for ctx.Err() == nil {
 		changed := m.Changed()
-		view, now, err := clock.readViewAndTime(ctx)
+		pause, err := l.planOnce(ctx)
 		if err != nil {
-			wait(ctx, changed, planRetry)
-			continue
-		}
-		plan := planners.Run(view, now, clock.steadySince)
-		keys.extend(&plan, view, now)
-		if len(plan.Commands) > 0 {
-			progress, err := m.proposePlan(ctx, plan.Commands)
-			if err != nil && ctx.Err() == nil {
+			if ctx.Err() == nil {
 				m.log.Warn("cannot propose the planned changes, trying again", "error", err)
 			}
-			if err == nil && progress {
-				continue
-			}
-			// No command was accepted. The same plan would fail again until the state changes.
-			wait(ctx, changed, planRetry)
-			continue
+			pause = planRetry
 		}
-		pause := time.Minute
-		if !plan.Next.IsZero() {
-			pause = max(plan.Next.Sub(now), time.Millisecond)
+		if pause > 0 {
+			wait(ctx, changed, pause)
 		}
-		wait(ctx, changed, pause)
 	}
 	return nil
 }
 
-// proposePlan proposes commands in batches. It reports whether any of them has changed the state.
-func (m *Manager) proposePlan(ctx context.Context, cmds []state.Command) (progress bool, err error) {
-	for len(cmds) > 0 {
-		batch := cmds[:min(len(cmds), planBatch)]
-		cmds = cmds[len(batch):]
-		results, err := m.Propose(ctx, "planner", batch...)
-		for i, r := range results {
-			progress = progress || r.Changed
-			if r.Err != nil {
-				m.log.Warn("a planned command was rejected", "command", batch[i], "reason", r.Err)
-			}
-		}
-		if err != nil {
-			return progress, err
-		}
+// planOnce makes a plan and proposes it. It returns the time until the next one is due, if the state does not change.
+func (l *planLoop) planOnce(ctx context.Context) (pause time.Duration, err error) {
+	m := l.m
+	var reserved *[16]byte
+	if l.refusals >= refusalsBeforeReserving {
+		reservation, release := context.WithTimeout(ctx, reserveFor)
+		defer release()
+		reserved, _ = m.node.Load().Reserve(reservation) // without one, the plan may still apply
 	}
-	return progress, nil
+	view, now, err := l.clock.readViewAndTime(ctx)
+	if err != nil {
+		return planRetry, nil
+	}
+	// The keys have their own entry, because no refusal of a plan may delay them.
+	keyStep, keysDue := l.keys.next(view, now)
+	if keyStep != nil {
+		results, _, err := m.proposeAll(ctx, m.node.Load(), planCaller, reserved, []state.Command{keyStep})
+		if err != nil || results[0].Changed {
+			return 0, err
+		}
+		m.log.Warn("cannot replace the gossip keys", "reason", results[0].Error())
+		keysDue, reserved = now.Add(planRetry), nil
+	}
+
+	plan := l.planners.Run(view, now, l.clock.steadySince)
+	if len(plan.Commands) == 0 {
+		l.refusals = 0
+		if due := agenda.Earlier(plan.Next, keysDue); !due.IsZero() {
+			return max(due.Sub(now), time.Millisecond), nil
+		}
+		return time.Minute, nil
+	}
+	refusal, err := m.proposePlan(ctx, plan, reserved)
+	switch {
+	case err != nil:
+		l.refusals = 0 // a reservation would not help
+		return 0, err
+	case refusal == nil:
+		l.refusals = 0
+	case m.View().Revision() == view.Revision():
+		// No other change has come between, so the same plan would be refused again.
+		m.log.Warn("a planned command was rejected", "command", refusal.command, "reason", refusal.reason)
+		return planRetry, nil
+	default:
+		l.refusals++
+		m.log.Debug("a plan was overtaken by another change", "reason", refusal.reason)
+	}
+	return 0, nil
+}
+
+var planCaller = caller{actor: "planner"}
+
+// planRefusal names the command at which a plan was refused.
+type planRefusal struct {
+	command state.Command
+	reason  error // nil if an entry below model.PlanLevel had a command with nothing to do
+}
+
+// proposePlan proposes a plan entry by entry, until one is refused. refusal is nil if all have applied. reserved is the
+// id from raftnode's Reserve, or nil.
+func (m *Manager) proposePlan(ctx context.Context, plan planner.Result, reserved *[16]byte) (refusal *planRefusal, err error) {
+	limit := planner.EntryCommands
+	if reserved != nil { // only one entry is safe from other changes, so it takes all that fits
+		limit = len(plan.Commands)
+	}
+	for p := plan.Proposal(); !p.Done(); {
+		cmds, data, err := m.encodeNext(p, limit)
+		if err != nil {
+			return nil, err
+		}
+		if m.cfg.beforePlanEntry != nil {
+			m.cfg.beforePlanEntry(cmds)
+		}
+		results, err := m.proposeEntry(ctx, m.node.Load(), reserved, data)
+		if err != nil {
+			return nil, m.rpcError(err)
+		}
+		p.Record(results)
+		if p.Refused() {
+			m.replica.counters.plansRefused.Add(1)
+			i := max(0, slices.IndexFunc(results, func(r state.Result) bool { return r.Err != nil }))
+			return &planRefusal{cmds[i], results[i].Error()}, nil
+		}
+		limit, reserved = planner.EntryCommands, nil
+	}
+	m.replica.counters.plansApplied.Add(1)
+	return nil, nil
+}
+
+// encodeNext encodes the next entry of a plan, with about limit commands, or as many as fit.
+func (m *Manager) encodeNext(p *planner.Proposal, limit int) (cmds []state.Command, data []byte, err error) {
+	b := p.Next(limit)
+	data, n, err := m.encodeEntry(planCaller, b)
+	if err == nil && n < len(b.Commands) { // the size has cut it, perhaps inside a step
+		b = p.Next(n)
+		data, n, err = m.encodeEntry(planCaller, b)
+	}
+	return b.Commands[:n], data, err
 }
 
 // wait returns when the channel is closed, the time has passed or ctx has ended.

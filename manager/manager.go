@@ -64,6 +64,8 @@ type Config struct {
 	PublishTables func(wire.Delta) error
 
 	auditEvery uint64 // see raftnode.Config
+	// beforePlanEntry lets tests commit a change between the view of a plan and one of its entries. It may be nil.
+	beforePlanEntry func([]state.Command)
 }
 
 // Bootstrap contains the first objects of a new cluster: see ca.NewCluster and ca.FirstManager.

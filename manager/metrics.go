@@ -19,6 +19,8 @@ import (
 type counters struct {
 	proposed, notProposed, syncs, taskStarts metrics.Histogram
 
+	plansApplied, plansRefused atomic.Uint64
+
 	elections atomic.Uint64
 	term      uint64      // the last term with a known leader; used only by noteLeader
 	leading   atomic.Bool // this manager leads and has applied the entries of earlier terms
@@ -62,6 +64,8 @@ func (m *Manager) Collect(s *metrics.Scrape) {
 	s.AddHistogram(metrics.RaftProposalDuration, &c.proposed, "ok")
 	s.AddHistogram(metrics.RaftProposalDuration, &c.notProposed, "error")
 	s.AddHistogram(metrics.RaftSyncDuration, &c.syncs)
+	s.Add(metrics.Plans, float64(c.plansApplied.Load()), "applied")
+	s.Add(metrics.Plans, float64(c.plansRefused.Load()), "refused")
 	s.AddHistogram(metrics.TaskStartDuration, &c.taskStarts)
 	if raft.IsLeader && c.leading.Load() {
 		v := m.View()

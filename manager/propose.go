@@ -80,16 +80,9 @@ func (m *Manager) origin(ctx context.Context) state.Origin {
 func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, by caller, id *[16]byte, cmds []state.Command,
 ) (all []state.Result, refused bool, err error) {
 	for len(cmds) > 0 {
-		b := state.Batch{At: time.Now(), Actor: by.actor, Origin: by.origin, Commands: cmds, Level: m.writtenLevel()}
-		data, n, err := state.EncodeSome(b, entrySize)
-		if errors.Is(err, state.ErrLevel) {
-			return all, true, status.Error(codes.FailedPrecondition, err.Error())
-		}
+		data, n, err := m.encodeEntry(by, state.Batch{Commands: cmds})
 		if err != nil {
-			return all, true, status.Error(codes.Internal, err.Error())
-		}
-		if len(data) > maxChange {
-			return all, true, status.Errorf(codes.InvalidArgument, "the change has %d octets, and may have %d: keep large settings elsewhere", len(data), maxChange)
+			return all, true, err
 		}
 		results, err := m.proposeEntry(ctx, node, id, data)
 		if err != nil {
@@ -102,6 +95,23 @@ func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, by caller
 		id = nil
 	}
 	return all, false, nil
+}
+
+// encodeEntry encodes as many commands of a batch as fit into a log entry, and returns their number. It adds the time,
+// the caller and the feature level. Errors carry gRPC codes.
+func (m *Manager) encodeEntry(by caller, b state.Batch) (data []byte, n int, err error) {
+	b.At, b.Actor, b.Origin, b.Level = time.Now(), by.actor, by.origin, m.writtenLevel()
+	data, n, err = state.EncodeSome(b, entrySize)
+	switch {
+	case errors.Is(err, state.ErrLevel):
+		return nil, 0, status.Error(codes.FailedPrecondition, err.Error())
+	case err != nil:
+		return nil, 0, status.Error(codes.Internal, err.Error())
+	case len(data) > maxChange:
+		return nil, 0, status.Errorf(codes.InvalidArgument,
+			"the change has %d octets, and may have %d: keep large settings elsewhere", len(data), maxChange)
+	}
+	return data, n, nil
 }
 
 func (m *Manager) proposeEntry(ctx context.Context, node *raftnode.Node, id *[16]byte, data []byte) ([]state.Result, error) {

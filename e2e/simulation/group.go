@@ -3,7 +3,7 @@ package simulation
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
+	"math"
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/timing/logclock"
@@ -137,13 +137,31 @@ func (g *group) elect(term int) {
 // propose proposes commands. It calls done on the proposing manager with their results after they were applied there,
 // or with ok false if there is no leader.
 func (g *group) propose(from *node, cmds []state.Command, done func(results []state.Result, ok bool)) {
+	g.proposeBatch(from, state.Batch{Commands: cmds}, done)
+}
+
+// proposePlan proposes the entries of a plan until one is refused. It calls done with ok false if there is no leader.
+func (g *group) proposePlan(leader *node, p *planner.Proposal, done func(ok bool)) {
+	g.proposeBatch(leader, p.Next(math.MaxInt), func(results []state.Result, ok bool) {
+		if ok {
+			p.Record(results)
+		}
+		if !ok || p.Done() || g.leader != leader {
+			done(ok)
+			return
+		}
+		g.proposePlan(leader, p, done)
+	})
+}
+
+func (g *group) proposeBatch(from *node, batch state.Batch, done func(results []state.Result, ok bool)) {
 	w := g.w
 	w.after(w.between(time.Millisecond, commitMost), from.guard(func() {
 		if g.leader == nil || !g.talks(from, g.leader) {
 			w.after(refusedAfter, from.guard(func() { done(nil, false) }))
 			return
 		}
-		results := g.commit(cmds)
+		results := g.commitBatch(batch)
 		index := len(g.log) - 1
 		for _, n := range w.nodes[:managers] {
 			if !g.talks(g.leader, n) {
@@ -165,11 +183,15 @@ func (g *group) propose(from *node, cmds []state.Command, done func(results []st
 }
 
 func (g *group) commit(cmds []state.Command) []state.Result {
+	return g.commitBatch(state.Batch{Commands: cmds})
+}
+
+func (g *group) commitBatch(batch state.Batch) []state.Result {
 	var id [16]byte
 	g.entries++
 	binary.BigEndian.PutUint64(id[:], g.entries)
-	batch := g.stamp(state.Batch{Actor: "simulation", Commands: cmds})
-	s, results, changes, err := state.ApplyBatch(g.truth(), batch, id)
+	batch.Actor = "simulation"
+	s, results, changes, err := state.ApplyBatch(g.truth(), g.stamp(batch), id)
 	if err != nil {
 		panic(fmt.Sprintf("an entry cannot be applied: %v", err))
 	}
@@ -222,12 +244,12 @@ func (g *group) plan() {
 	g.w.checkBudgets(leader.manager.view, leader.clock(), r.Commands)
 	g.w.checkSpread(leader.manager.view, leader.clock(), r.Commands)
 	g.planning = true
-	g.propose(leader, r.Commands, func(results []state.Result, ok bool) {
+	g.proposePlan(leader, r.Proposal(), func(ok bool) {
 		if g.leader != leader {
 			return
 		}
 		g.planning = false
-		progress := slices.ContainsFunc(results, func(r state.Result) bool { return r.Changed })
+		progress := leader.manager.view.Revision() != g.plannedFrom.Revision()
 		if ok && progress || g.again {
 			g.plan()
 			return

@@ -51,6 +51,7 @@ const (
 	RaftProposalDuration
 	RaftSyncDuration
 	RaftDiskFull
+	Plans
 	TaskStartDuration
 
 	// Metrics of the leader.
@@ -174,6 +175,8 @@ var Catalog = [...]Description{
 		"Duration of an fsync of the log or of a snapshot."},
 	RaftDiskFull: {"swarmnet_raft_disk_full", "gauge", "",
 		"1 if the disk has no room for the log."},
+	Plans: {"swarmnet_plans_total", "counter", "result",
+		"Plans that this manager has proposed as the leader: applied, or refused because another change came first."},
 	TaskStartDuration: {"swarmnet_task_start_duration_seconds", "histogram", "",
 		"Time from the creation of a task until it runs, without its restart delay. Only the leader counts."},
 	ClusterNodes: {"swarmnet_cluster_nodes", "gauge", "role state availability",

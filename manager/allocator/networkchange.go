@@ -49,16 +49,18 @@ func (p *planner) advance(n model.Network) {
 	if next == same && len(routes) == 0 && giveAddrs == nil {
 		return // it waits
 	}
-	// This comes first, because a plan may end after any command. The nodes acknowledge the whole plan with it.
-	if p.d.Do(next).Err != nil {
-		return
-	}
-	for _, c := range routes {
-		p.d.Do(c)
-	}
-	if giveAddrs != nil {
-		giveAddrs()
-	}
+	// The nodes acknowledge the whole step with the network's revision. That comes first, because the draft may get full.
+	p.d.Step(func() {
+		if p.d.Do(next).Err != nil {
+			return
+		}
+		for _, c := range routes {
+			p.d.Do(c)
+		}
+		if giveAddrs != nil {
+			giveAddrs()
+		}
+	})
 }
 
 // displaceTasks has the tasks that need another default route replaced by their update policy. It cannot wait for the

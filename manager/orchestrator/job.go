@@ -136,10 +136,10 @@ func (s *servicePlanner) planJob(slots []*slot) {
 		switch {
 		case sl.takesNoNewTask || s.draft.Full(): // its node takes no task now, or the rest is left to the next plan
 		case sl.hasCurrentTask() || s.isSlotActive(sl):
-			s.reconcileSlot(sl)
+			s.planSlot(sl)
 		case free > 0:
 			free--
-			s.reconcileSlot(sl)
+			s.planSlot(sl)
 		}
 	}
 	// The update of a job is complete as soon as the new run has begun.

@@ -45,7 +45,7 @@ func BenchmarkPlanNew(b *testing.B) {
 
 func BenchmarkApplyPlan(b *testing.B) {
 	c := big(b, 100, 100, 50)
-	batch := state.Batch{At: c.now, Commands: Plan(c.s, c.now)}
+	batch := state.Batch{At: c.now, Commands: Plan(c.s, c.now), Plan: &state.PlanBasis{Revision: c.s.Revision()}}
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, _, _, err := state.ApplyBatch(c.s, batch, [16]byte{9, 9, 9, 9}); err != nil {

@@ -1,5 +1,6 @@
 // Package planner runs the planners repeatedly on one draft of the state until none has further commands. A single log
 // entry can thus take a new service up to placed tasks. The package is pure: its result depends only on its arguments.
+// DESIGN.md says how a plan gets into the log.
 package planner
 
 import (
@@ -26,6 +27,11 @@ type Result struct {
 	Next     time.Time // when to plan again even if the state does not change; zero if this is not necessary
 	// Complete is false if the plan has reached its bounds. Plan again at once.
 	Complete bool
+
+	// These are for Proposal.
+	joined   []bool // see Draft.Joined
+	revision uint64 // of the state on which the plan was made
+	level    uint32 // of that state
 }
 
 // Run plans from a state. The same arguments always give the same result. leaderSince is the start of the leader's
@@ -48,6 +54,7 @@ func (f *Follower) Run(s *state.State, now, leaderSince time.Time) Result {
 
 func run(a *agenda.Agenda, leaderSince time.Time) Result {
 	d := a.Draft()
+	r := Result{revision: d.View().Revision(), level: d.View().Level()}
 	d.Bound(maxCommands(d.View()), maxTasks(d.View()))
 	for range rounds {
 		before := len(d.Commands())
@@ -68,10 +75,12 @@ func run(a *agenda.Agenda, leaderSince time.Time) Result {
 			break
 		}
 		if len(d.Commands()) == before {
-			return Result{Commands: d.Commands(), Next: next, Complete: true}
+			r.Next, r.Complete = next, true
+			break
 		}
 	}
-	return Result{Commands: d.Commands()}
+	r.Commands, r.joined = d.Commands(), d.Joined()
+	return r
 }
 
 // maxCommands returns the bound of one plan. Each plan reads all tasks of the services that it changes. So the bound

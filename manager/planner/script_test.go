@@ -80,7 +80,13 @@ func newCluster(t tb) *cluster {
 // propose applies commands as one entry and returns the first rejection.
 func (c *cluster) propose(cmds ...state.Command) ([]state.Result, error) {
 	c.t.Helper()
-	data, err := state.EncodeBatch(state.Batch{At: c.now, Actor: "script", Commands: cmds})
+	return c.proposeBatch(state.Batch{Commands: cmds})
+}
+
+func (c *cluster) proposeBatch(b state.Batch) ([]state.Result, error) {
+	c.t.Helper()
+	b.At, b.Actor = c.now, "script"
+	data, err := state.EncodeBatch(b)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -145,8 +151,8 @@ func (c *cluster) plan() int {
 		if len(r.Commands) == 0 {
 			return total
 		}
-		if _, err := c.propose(r.Commands...); err != nil {
-			c.t.Fatalf("a planned command was refused: %v", err)
+		if !c.proposePlan(r, len(r.Commands), func(state.Batch) {}) {
+			c.t.Fatalf("a plan was refused: %v", c.log[len(c.log)-1].results)
 		}
 	}
 	c.t.Fatal("the planners never settle")

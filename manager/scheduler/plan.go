@@ -43,7 +43,8 @@ func Follow(a *agenda.Agenda) {
 		// Look evaluates a service, and remembers in w what must change for it to be due again.
 		pass.Look(t.Service, func(w *agenda.Wait) {
 			p.watchInputs(w, t)
-			handled = p.holdForOtherWriter(t) || p.holdForBindReports(t) || p.placeIfTied(t)
+			// A placement is one step, so that no volume is decided for a task that then gets no node.
+			d.Step(func() { handled = p.holdForOtherWriter(t) || p.holdForBindReports(t) || p.placeIfTied(t) })
 		})
 		if !handled {
 			remaining = append(remaining, t)
@@ -52,7 +53,9 @@ func Follow(a *agenda.Agenda) {
 	for _, t := range remaining {
 		if !d.Full() { // the rest is left to the next plan
 			// The first loop has already recorded what this task depends on.
-			pass.Look(t.Service, func(*agenda.Wait) { p.place(t) })
+			pass.Look(t.Service, func(*agenda.Wait) {
+				d.Step(func() { p.place(t) })
+			})
 		}
 	}
 }
