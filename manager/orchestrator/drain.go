@@ -74,9 +74,6 @@ func (s *servicePlanner) advanceStop(t *model.Task, desired model.DesiredState) 
 	case t.Desired <= model.DesireDraining && p.isOwnerDraining(t):
 		// A sidecar goes on serving while its owner may still get connections.
 		cmd.Desired = model.DesireDraining
-	case t.Desired <= model.DesireDraining && p.isJustGivenUp(t):
-		// If it is not given up after all, it is back in the load balancers.
-		cmd.Desired = model.DesireDraining
 	case !inBalancers && delay == 0: // no client can be on its way
 	case t.Desired == model.DesireReady, t.Desired >= model.DesireShutdown: // not started, or already drained
 	case t.Desired < model.DesireDraining: // first take it out of the load balancers

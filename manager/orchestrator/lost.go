@@ -31,15 +31,6 @@ func (p *planner) giveUp(t *model.Task) {
 	p.draft.Do(state.GiveUpTask{Task: t.ID, Since: n.Status.Since})
 }
 
-// isJustGivenUp reports whether this plan gives a task up. That fails if its node comes back before the commit.
-func (p *planner) isJustGivenUp(t *model.Task) bool {
-	if t.Status.State != model.TaskOrphaned {
-		return false
-	}
-	committed := p.draft.Base().Shared().Task(t.ID)
-	return committed != nil && !committed.Status.State.Terminal()
-}
-
 // hasFenceExpired reports whether a fenced task has certainly stopped by itself, given that no manager has answered its
 // node after since. The clock is only known to be steady since leaderSince: the start of the leader's term, or the last
 // jump of its clock. So the time counts from then at the earliest.

@@ -64,11 +64,6 @@ func (p *planner) planNodes() {
 	for _, n := range withoutManager {
 		p.draft.Do(state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: n.Status.Manager})
 	}
-	// A node may come back before this plan is committed. Then it is not down, but the plan's other commands would still
-	// apply, and they would not have waited for it.
-	if len(timedOut) > 0 {
-		p.draft.Close()
-	}
 }
 
 // extendTimeouts postpones the time at which some disconnected nodes are marked as down, but only once for each. It

@@ -95,7 +95,6 @@ func (es *Entries) Commit() *State {
 // Draft is a State on which planners try commands before they propose them. Each command is thus planned on the result
 // of the previous ones.
 type Draft struct {
-	base     *State
 	x        *tx
 	commands []Command
 	joined   []bool // see Joined
@@ -106,7 +105,7 @@ type Draft struct {
 func NewDraft(s *State, now time.Time) *Draft {
 	x := newTx(s, Meta{At: now})
 	x.isDraft = true
-	return &Draft{base: s, x: x}
+	return &Draft{x: x}
 }
 
 // Do tries a command, and keeps it if it changes the state.
@@ -137,9 +136,6 @@ func (d *Draft) Joined() []bool { return d.joined }
 // View returns the State after the commands so far. It is only valid until the next Do, so no iteration over it may
 // continue past that call.
 func (d *Draft) View() *State { return d.x.s }
-
-// Base returns the State before the commands.
-func (d *Draft) Base() *State { return d.base }
 
 // Now returns the time at which the commands are tried.
 func (d *Draft) Now() time.Time { return d.x.m.At }

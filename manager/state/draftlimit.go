@@ -24,9 +24,6 @@ func (d *Draft) Bound(maxCommands, maxTasks int) {
 	d.x.limit = draftLimit{maxCommands: maxCommands, maxTasks: maxTasks}
 }
 
-// Close makes the Draft full. Further commands are planned on the state that its commands have really led to.
-func (d *Draft) Close() { d.x.limit.full = true }
-
 // Full reports whether the Draft takes no more commands.
 func (d *Draft) Full() bool { return d.x.limit.full }
 
