@@ -141,13 +141,17 @@ func (l *planLoop) planOnce(ctx context.Context) (pause time.Duration, err error
 		return 0, err
 	case refusal == nil:
 		l.refusals = 0
-	case m.View().Revision() == view.Revision():
-		// No other change has come between, so the same plan would be refused again.
-		m.log.Warn("a planned command was rejected", "command", refusal.command, "reason", refusal.reason)
-		return planRetry, nil
+	case refusal.Revision == view.Revision():
+		// Nothing has come between, so a command works otherwise than in its draft, and the same plan would be refused
+		// again. The steps before it can still apply, and the next plan then starts from their real result.
+		m.log.Warn("a planned command was rejected", "command", plan.Commands[refusal.index], "reason", refusal.Error())
+		if start := plan.StepsBefore(refusal.index); len(start.Commands) > 0 {
+			_, err = m.proposePlan(ctx, start, nil)
+		}
+		return planRetry, err
 	default:
 		l.refusals++
-		m.log.Debug("a plan was overtaken by another change", "reason", refusal.reason)
+		m.log.Debug("a plan was overtaken by another change", "reason", refusal.Error())
 	}
 	return 0, nil
 }
@@ -156,8 +160,8 @@ var planCaller = caller{actor: "planner"}
 
 // planRefusal names the command at which a plan was refused.
 type planRefusal struct {
-	command state.Command
-	reason  error // nil if an entry below model.PlanLevel had a command with nothing to do
+	index        int // in its entry
+	state.Result     // below model.PlanLevel, it has no error if the command had nothing to do
 }
 
 // proposePlan proposes a plan entry by entry, until one is refused. refusal is nil if all have applied. reserved is the
@@ -183,7 +187,7 @@ func (m *Manager) proposePlan(ctx context.Context, plan planner.Result, reserved
 		if p.Refused() {
 			m.replica.counters.plansRefused.Add(1)
 			i := max(0, slices.IndexFunc(results, func(r state.Result) bool { return r.Err != nil }))
-			return &planRefusal{cmds[i], results[i].Error()}, nil
+			return &planRefusal{i, results[i]}, nil
 		}
 		limit, reserved = planner.EntryCommands, nil
 	}

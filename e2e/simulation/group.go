@@ -146,6 +146,11 @@ func (g *group) proposePlan(leader *node, p *planner.Proposal, done func(ok bool
 		if ok {
 			p.Record(results)
 		}
+		for _, r := range results {
+			if r.Err != nil && r.Revision == g.plannedFrom.Revision() && g.leader == leader {
+				g.w.fail("a plan is refused although nothing has come between: %v", r.Err)
+			}
+		}
 		if !ok || p.Done() || g.leader != leader {
 			done(ok)
 			return

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"slices"
+	"time"
 
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
@@ -24,6 +25,16 @@ type Proposal struct {
 // Proposal begins to propose the plan.
 func (r Result) Proposal() *Proposal {
 	return &Proposal{rest: r.Commands, joined: r.joined, basis: state.PlanBasis{Revision: r.revision}, level: r.level}
+}
+
+// StepsBefore returns the plan without the step that has the command at an index, and without all later ones.
+func (r Result) StepsBefore(index int) Result {
+	for r.joined[index] {
+		index--
+	}
+	r.Commands, r.joined = r.Commands[:index], r.joined[:index]
+	r.Next, r.Complete = time.Time{}, false
+	return r
 }
 
 // Done reports whether all entries have applied, or one was refused.

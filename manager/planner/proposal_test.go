@@ -24,6 +24,25 @@ func (c *cluster) proposePlan(r Result, limit int, between func(next state.Batch
 	return !p.Refused()
 }
 
+// checkAppliesLater checks that a plan relies on neither the time nor the revisions of its draft. Such a plan would be
+// refused again and again.
+func (c *cluster) checkAppliesLater(r Result) {
+	c.t.Helper()
+	b := r.Proposal().Next(len(r.Commands))
+	if b.Plan == nil {
+		return
+	}
+	b.At = c.now.Add(600 * time.Millisecond)
+	unrelated := state.CreateNode{Node: model.Node{ID: nodeID("unrelated")}}
+	later, _, _ := state.Apply(c.s, unrelated, state.Meta{At: c.now})
+	_, results, _, _ := state.ApplyBatch(later, b, [16]byte{15: 1})
+	for i, result := range results {
+		if result.Err != nil {
+			c.t.Fatalf("a slow commit refuses the plan at %T%+[1]v: %v", b.Commands[i], result.Err)
+		}
+	}
+}
+
 func has[T state.Command](cmds []state.Command) bool {
 	return slices.ContainsFunc(cmds, func(c state.Command) bool {
 		_, ok := c.(T)
@@ -50,6 +69,15 @@ func TestEntriesEndBetweenSteps(t *testing.T) {
 		})
 		if !applied || stops < 3 {
 			t.Errorf("limit %d: %d entries stop tasks; applied: %t", limit, stops, applied)
+		}
+	}
+}
+
+func TestStepsBeforeACommand(t *testing.T) {
+	r := Result{Commands: make([]state.Command, 5), joined: []bool{false, true, false, true, true}}
+	for index, want := range []int{0, 0, 2, 2, 2} {
+		if got := len(r.StepsBefore(index).Proposal().Next(EntryCommands).Commands); got != want {
+			t.Errorf("the steps before command %d have %d commands, want %d", index, got, want)
 		}
 	}
 }

@@ -151,6 +151,7 @@ func (c *cluster) plan() int {
 		if len(r.Commands) == 0 {
 			return total
 		}
+		c.checkAppliesLater(r)
 		if !c.proposePlan(r, len(r.Commands), func(state.Batch) {}) {
 			c.t.Fatalf("a plan was refused: %v", c.log[len(c.log)-1].results)
 		}

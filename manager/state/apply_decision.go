@@ -39,7 +39,9 @@ func (c DecideVolumes) check(x *tx) *Rejection {
 		if err := model.ValidateVolumeName(v.Name); err != nil {
 			return invalid(err)
 		}
-		if x.s.LastDecision(v.Name) > v.After {
+		// A generation follows the clock, so a decision of the same plan has a higher one than in the draft.
+		isUnseen := func(o *model.VolumeCopy) bool { return o.LastDecision() > v.After && !x.isPlansOwnWrite(o.Meta) }
+		if slices.ContainsFunc(x.s.Shared().Copies(v.Name), isUnseen) {
 			return reject(FailedPrecondition, "volume %s has changed meanwhile: try again", v.Name)
 		}
 	}

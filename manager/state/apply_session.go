@@ -210,7 +210,9 @@ func (c GiveUpTask) apply(x *tx) *Rejection {
 	if r != nil {
 		return r
 	}
-	if n, _ := x.s.Node(t.Node); t.Standalone() || !x.s.Lost(t) || !n.Status.Since.Equal(c.Since) {
+	n, _ := x.s.Node(t.Node)
+	sameAbsence := n.Status.Since.Equal(c.Since) || x.isPlansOwnWrite(n.Meta) // the same plan may have marked it as down
+	if t.Standalone() || !x.s.Lost(t) || !sameAbsence {
 		return reject(FailedPrecondition, "task %s was heard of meanwhile", t.Name())
 	}
 	x.orphanTask(t, "its node is down")

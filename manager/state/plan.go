@@ -1,6 +1,7 @@
 package state
 
 import (
+	"math"
 	"slices"
 
 	"github.com/swarmnet/swarmnet/model"
@@ -71,12 +72,13 @@ func (es *Entries) applyPlan(cmds []Command, basis *PlanBasis) []Result {
 		return x
 	}
 	x := resume()
-	x.plan = basis
+	thisEntry := RevisionRange{before.revision + 1, math.MaxUint64}
+	x.plan = &PlanBasis{Revision: basis.Revision, Own: append(slices.Clip(basis.Own), thisEntry)}
 	results := make([]Result, len(cmds))
 	for i, c := range cmds {
 		earlierChanges := len(x.changes)
 		results[i] = x.do(c)
-		if conflict := basis.conflict(c, results[i], x.changes[earlierChanges:], before.revision); conflict != nil {
+		if conflict := x.plan.conflict(c, results[i], x.changes[earlierChanges:]); conflict != nil {
 			for j := range results {
 				results[j] = Result{Revision: before.revision}
 			}
@@ -90,9 +92,8 @@ func (es *Entries) applyPlan(cmds []Command, basis *PlanBasis) []Result {
 	return results
 }
 
-// conflict returns the reason why a command with this result and these changes refuses its entry, or nil. The
-// revisions after entryBase are those of the entry itself.
-func (p *PlanBasis) conflict(c Command, r Result, changes []Change, entryBase uint64) *Rejection {
+// conflict returns the reason why a command with this result and these changes refuses its entry, or nil.
+func (p *PlanBasis) conflict(c Command, r Result, changes []Change) *Rejection {
 	switch {
 	case r.Err != nil:
 		return r.Err
@@ -100,7 +101,7 @@ func (p *PlanBasis) conflict(c Command, r Result, changes []Change, entryBase ui
 		return reject(FailedPrecondition, "the planned change was made meanwhile, or is no longer needed")
 	}
 	for _, change := range changes {
-		if last := lastRivalChange(c, change.Before); last <= entryBase && !p.includes(last) {
+		if !p.includes(lastRivalChange(c, change.Before)) {
 			kind, _, name := describe(change.Before)
 			return reject(FailedPrecondition, "%s %s was changed meanwhile", kind, name)
 		}
@@ -129,6 +130,12 @@ func lastRivalChange(c Command, o Object) uint64 {
 		}
 	}
 	return metaOf(o).Updated // an acknowledgement leaves it alone
+}
+
+// isPlansOwnWrite reports whether the plan that is being applied has made the last change of an object. A command then
+// has the draft's time for that change, which differs from the time of the entry.
+func (x *tx) isPlansOwnWrite(m model.Meta) bool {
+	return x.plan != nil && m.Updated > x.plan.Revision && x.plan.includes(m.Updated)
 }
 
 // isDraftRevision reports whether a revision in a planned command was made by the plan's draft. It then says nothing

@@ -188,6 +188,28 @@ func TestPlanWithARevisionOfItsDraft(t *testing.T) {
 	}
 }
 
+// Some commands name a time that an earlier one has stored in the draft. The entry has a later time.
+func TestPlanWithATimeOfItsDraft(t *testing.T) {
+	node, task := id[model.NodeID]("n"), id[model.TaskID]("task")
+	s := apply(t, populated(t), RaiseLevel{model.PlanLevel}, CloseSession{node, 1, node})
+	decide := func(after uint64) Command {
+		return DecideVolumes{Node: node, Volumes: []VolumeChoice{{Name: "data", After: after}}}
+	}
+	for _, cmds := range [][]Command{
+		{MarkNodeDown{node, epoch}, GiveUpTask{task, epoch}},
+		{decide(0), decide(uint64(epoch.UnixMilli()))},
+	} {
+		b := planned(t, s, cmds...)
+		b.At = epoch.Add(time.Second)
+		if _, results, _, _ := ApplyBatch(s, b, [16]byte{}); !results[1].Changed {
+			t.Errorf("a slow commit refuses %T: %v", cmds[1], results[1].Err)
+		}
+		byAnother, _, _ := Apply(s, cmds[0], Meta{At: b.At})
+		b.Commands = cmds[1:]
+		applyPlanned(t, byAnother, b, "meanwhile")
+	}
+}
+
 func TestPlanBasisNeedsItsLevel(t *testing.T) {
 	basis := &PlanBasis{Revision: 7, Own: []RevisionRange{{9, 12}, {15, 15}}}
 	for level, want := range map[uint32]*PlanBasis{0: basis, model.PlanLevel: basis, model.PlanLevel - 1: nil} {
