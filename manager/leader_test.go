@@ -2,6 +2,7 @@ package manager
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -72,10 +73,24 @@ func (c *racingCluster) addNode(name string) state.OpenSession {
 	return open
 }
 
-func (c *racingCluster) createService(name string, replicas uint32) model.Service {
+// createNetwork creates a network with room for many tasks, and waits for its allocation.
+func (c *racingCluster) createNetwork() model.Network {
+	n := model.Network{ID: model.NetworkID(model.DeriveID("app"))}
+	subnet := model.IPAMConfig{Subnet: netip.MustParsePrefix("10.200.0.0/16")}
+	n.Spec = model.NetworkSpec{Name: "app", Driver: model.DriverOverlay, IPAM: []model.IPAMConfig{subnet}}
+	c.do(state.CreateNetwork{Network: n})
+	testwait.Until(c.t, "the network is allocated", func() bool {
+		n, _ = c.View().Network(n.ID)
+		return n.Allocated()
+	})
+	return n
+}
+
+func (c *racingCluster) createService(name string, replicas uint32, networks ...model.NetworkAttachment) model.Service {
 	v := model.Service{ID: model.ServiceID(model.DeriveID(name)), Spec: model.ServiceSpec{Name: name, Replicas: replicas}}
 	v.Spec.Update = model.UpdateConfig{FailureAction: model.FailureRollback, Order: model.StartFirst}
 	v.Spec.Task.Command = []string{"first"}
+	v.Spec.Networks = networks
 	c.do(state.CreateService{Service: v})
 	return v
 }
@@ -128,18 +143,18 @@ func TestRollbackDoesNotUndoALaterUpdate(t *testing.T) {
 func TestNodeThatComesBackRefusesTheWholePlan(t *testing.T) {
 	c := newRacingCluster(t)
 	open := c.addNode("w1")
-	web := c.createService("web", 1)
-	c.do(reportState(c.awaitTasks(web, "first", 1)[0], model.TaskRunning))
-	c.addNode("w2")
+	app := c.createNetwork()
+	app.Spec.Attachable = true
+	c.do(state.UpdateNetwork{ID: app.ID, Version: app.Meta.Updated, Spec: app.Spec}) // w1 never acknowledges that
 
-	replacesTask := func(entry []state.Command) bool {
-		return hasCommand[state.MarkNodeDown](entry) && hasCommand[state.CreateTask](entry)
+	goesOnWithoutNode := func(entry []state.Command) bool {
+		return hasCommand[state.MarkNodeDown](entry) && hasCommand[state.AdvanceNetwork](entry)
 	}
-	awaitRefusal := c.raceOnce(replacesTask, open)
+	awaitRefusal := c.raceOnce(goesOnWithoutNode, open)
 	c.do(state.CloseSession{Node: open.Node, Manager: open.Manager})
 	awaitRefusal()
-	if tasks := slices.Collect(c.View().TasksByService(web.ID)); len(tasks) != 1 || !tasks[0].Wanted() {
-		t.Errorf("the service has the tasks %v", tasks)
+	if n, _ := c.View().Network(app.ID); !n.Changing {
+		t.Error("the network's change has not waited for the node")
 	}
 }
 
@@ -147,14 +162,15 @@ func TestLargePlanEndsAtItsFirstRefusedEntry(t *testing.T) {
 	const replicas = planner.EntryCommands * 5 / 2
 	c := newRacingCluster(t)
 	c.addNode("w1")
+	app := model.NetworkAttachment{Network: c.createNetwork().ID}
 
-	// Other changes between the entries refuse none.
+	// Other changes between the entries refuse none. Nor do the endpoints that one entry creates and a later one changes.
 	var entries atomic.Int32
 	c.race.Store(new(func([]state.Command) {
 		entries.Add(1)
 		c.do(state.RecordBackup{})
 	}))
-	c.awaitTasks(c.createService("calm", replicas), "first", replicas)
+	c.awaitTasks(c.createService("calm", replicas, app), "first", replicas)
 	if refused := c.replica.counters.plansRefused.Load(); refused > 0 || entries.Load() < 3*replicas/planner.EntryCommands {
 		t.Errorf("%d plans were refused, and there were %d entries", refused, entries.Load())
 	}
