@@ -164,9 +164,9 @@ type planRefusal struct {
 	state.Result     // below model.PlanLevel, it has no error if the command had nothing to do
 }
 
-// proposePlan proposes a plan entry by entry, until one is refused. refusal is nil if all have applied. reserved is the
+// proposePlan proposes a plan entry by entry, until one is refused. It returns nil if all have applied. reserved is the
 // id from raftnode's Reserve, or nil.
-func (m *Manager) proposePlan(ctx context.Context, plan planner.Result, reserved *[16]byte) (refusal *planRefusal, err error) {
+func (m *Manager) proposePlan(ctx context.Context, plan planner.Result, reserved *[16]byte) (*planRefusal, error) {
 	limit := planner.EntryCommands
 	if reserved != nil { // only one entry is safe from other changes, so it takes all that fits
 		limit = len(plan.Commands)

@@ -200,7 +200,8 @@ func FuzzDecodeBatch(f *testing.F) {
 	}
 	start := populated(f)
 	drain := SetDesired{Task: id[model.TaskID]("task"), Desired: model.DesireDraining}
-	for _, basis := range []PlanBasis{{}, {Revision: start.Revision()}, {Revision: 3, Own: []RevisionRange{{5, 9}, {20, 1}}}} {
+	later := PlanBasis{Revision: 3, Own: []RevisionRange{{5, 9}, {20, 1}}}
+	for _, basis := range []PlanBasis{{}, {Revision: start.Revision()}, later} {
 		for _, c := range everyCommand() {
 			data, err := EncodeBatch(Batch{At: epoch, Commands: []Command{drain, c}, Plan: &basis})
 			if err != nil {

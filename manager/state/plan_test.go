@@ -53,7 +53,8 @@ func applyPlanned(t *testing.T, s *State, b Batch, reason string) (*State, []Res
 		same.Commands = nil
 	}
 	want, _, wantChanges, _ := ApplyBatch(s, same, entry)
-	if objectsHash(next) != objectsHash(want) || next.Revision() != want.Revision() || !reflect.DeepEqual(changes, wantChanges) {
+	sameState := objectsHash(next) == objectsHash(want) && next.Revision() == want.Revision()
+	if !sameState || !reflect.DeepEqual(changes, wantChanges) {
 		t.Fatalf("the entry changes %v, want %v", changes, wantChanges)
 	}
 	return next, results
@@ -94,7 +95,7 @@ func TestPlanAppliesWholeOrNotAtAll(t *testing.T) {
 	}{
 		{"an update before a rollback", rollback, update("fixed"), "service web was changed meanwhile"},
 		{"a node comes back", MarkNodeDown{node2, epoch}, OpenSession{Node: node2}, "was heard of meanwhile"},
-		{"a node announces a stop", MarkNodeDown{node2, epoch}, AnnounceStop{Node: node2, Epoch: 1}, "node host was changed"},
+		{"a node stops", MarkNodeDown{node2, epoch}, AnnounceStop{Node: node2, Epoch: 1}, "node host was changed"},
 		{"the work is done", drain, drain, "was made meanwhile"},
 		{"a task is stopped", TieTask{Task: task, Tied: true}, drain, "was changed meanwhile"},
 		{"another object changes", drain, update("fixed"), ""},
