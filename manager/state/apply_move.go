@@ -2,6 +2,7 @@ package state
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -111,23 +112,27 @@ func (c EndMove) recordArrival(x *tx, names []string, to model.NodeID) {
 	}
 }
 
-// SlotsOnVolumes returns the slots that use any of the named volumes on a node.
+// SlotsOnVolumes returns the slots that use any of the named volumes on a node, by id.
 func (s *State) SlotsOnVolumes(node model.NodeID, names []string) (slots []model.Slot) {
-	named := func(name string) bool { return slices.Contains(names, name) }
-	for sl := range pointers(&s.slots) {
-		if sl.Node == node && slices.ContainsFunc(slices.Concat(sl.Writes, sl.Reads), named) {
+	for _, name := range names {
+		for sl := range s.Shared().SlotsOn(&model.VolumeCopy{ID: model.VolumeCopyID(name, node)}) {
 			slots = append(slots, *sl)
 		}
 	}
-	return slots
+	slices.SortFunc(slots, func(a, b model.Slot) int { return strings.Compare(a.ID, b.ID) })
+	return slices.CompactFunc(slots, func(a, b model.Slot) bool { return a.ID == b.ID })
 }
 
 // TasksOnVolumes returns the tasks that mount any of the named volumes on a node, and may be running.
 func (s *State) TasksOnVolumes(node model.NodeID, names []string) (tasks []model.Task) {
 	named := func(u model.VolumeUse) bool { return slices.Contains(names, u.Name) }
-	for t := range s.TasksByNode(node) {
-		if uses, _ := s.volumesOf(t); !t.Status.State.Terminal() && slices.ContainsFunc(uses, named) {
-			tasks = append(tasks, t)
+	mayBeNamed := func(m model.Mount) bool { return slices.Contains(names, m.Source) || strings.Contains(m.Source, "{{") }
+	for t := range s.Shared().TasksByNode(node) {
+		if t.Status.State.Terminal() || !slices.ContainsFunc(t.Spec.Mounts, mayBeNamed) { // volumesOf is costly
+			continue
+		}
+		if uses, _ := s.volumesOf(*t); slices.ContainsFunc(uses, named) {
+			tasks = append(tasks, *t)
 		}
 	}
 	return tasks
