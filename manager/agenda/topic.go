@@ -35,6 +35,7 @@ const (
 	ofSecretUsers
 	ofRoom
 	ofVolumes
+	ofDataTasks
 )
 
 var (
@@ -49,6 +50,7 @@ var (
 	SecretUsers = Topic{kind: ofSecretUsers} // a service or task may have ceased to use a version of a secret
 	Room        = Topic{kind: ofRoom}        // the tasks for which TakesRoom holds
 	Volumes     = Topic{kind: ofVolumes}     // the volumes of all nodes, and the slots and services that have some
+	DataTasks   = Topic{kind: ofDataTasks}   // the tasks on nodes that have mounts, or share a network namespace
 )
 
 // Acknowledgements stands for those of all nodes.
@@ -214,6 +216,11 @@ func (c change) service(v *model.Service) {
 	}
 }
 
+// mayMoveWithData reports whether a move or a release may stop the tasks of a service. v may be nil.
+func (c change) mayMoveWithData(v *model.Service) bool {
+	return v != nil && (len(v.Spec.Task.Mounts) > 0 || c.after.NetworkGroup(v) != nil)
+}
+
 func (c change) task(t *model.Task) {
 	c.wake(t.Service)
 	for o := range c.after.TasksByOwner(t.ID) { // their services may have left the group
@@ -221,6 +228,9 @@ func (c change) task(t *model.Task) {
 	}
 	if TakesRoom(t) {
 		c.emit(Room)
+	}
+	if t.Node != "" && (len(t.Spec.Mounts) > 0 || c.mayMoveWithData(c.after.Service(t.Service))) {
+		c.emit(DataTasks)
 	}
 	if len(t.Spec.Secrets) == 0 {
 		return
