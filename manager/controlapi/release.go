@@ -28,16 +28,13 @@ func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	if node.ID == "" {
-		node.ID = volumeplacement.In(v).ImportNode(new(svc.NextTask(req.GetSlot())))
-	}
 	plan, err := planRelease(v, state.ReleaseSlot{Service: svc.ID, Slot: req.GetSlot(), Node: node.ID, Stop: req.GetStop()})
 	if err != nil {
 		return nil, err
 	}
 	// The new node gets its folders first, because a task may start there at once.
 	for _, t := range plan.Tasks {
-		plan.Notes = append(plan.Notes, s.chooseFolders(ctx, v, t, node.ID)...)
+		plan.Notes = append(plan.Notes, s.chooseFolders(ctx, v, t, plan.Node)...)
 	}
 	if plan.Commands != nil {
 		if _, _, err := s.write(ctx, plan.Commands[0], plan.Commands[1:]...); err != nil {
@@ -45,7 +42,7 @@ func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*
 		}
 	}
 	for _, t := range plan.Tasks {
-		s.leaveFolders(ctx, v, t, node.ID)
+		s.leaveFolders(ctx, v, t, plan.Node)
 	}
 	m := serviceNow(s.b.View(), svc)
 	m.Status.Warnings = s.recent.WithNames(slices.Compact(plan.Notes))

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/swarmnet/swarmnet/internal/spec/buildx"
+	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/volumeplacement"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -50,7 +51,7 @@ func (in Input) volumes() (out []Finding) {
 // split reports replicas that see different files, and tasks that have left files behind.
 func (in Input) split(s model.Service) (out []Finding) {
 	f := volumeplacement.In(in.View)
-	if found, fix := f.Split(&s); found != "" {
+	if found, fix := f.Split(&s, scheduler.AdviserIn(in.View)); found != "" {
 		out = append(out, ServiceObject(s).note("volumes", found, fix))
 	}
 	if found, fix := f.Stranded(&s); found != "" {
@@ -64,7 +65,8 @@ func (in Input) misplaced(s model.Service, tasks []*model.Task) []Finding {
 	var causes byCause
 	for _, t := range tasks {
 		if t.Wanted() && t.Status.State == model.TaskRunning && t.Spec.HasData() {
-			if found, cure := volumeplacement.In(in.View).Misplaced(t); found != "" {
+			found, cure := volumeplacement.In(in.View).Misplaced(t, scheduler.AdviserIn(in.View))
+			if found != "" {
 				causes.add(in.label(t), ServiceObject(s).wrong("volumes", found, cure))
 			}
 		}

@@ -11,7 +11,7 @@ import (
 
 // explainSlot adds the reason why a slot is not done.
 func (c *statusBuilder) explainSlot(sl *slot) {
-	if !sl.hasCurrentTask() {
+	if !sl.hasCurrentTask() || len(c.out.Problems) == maxProblems { // the advice for a lost task costs a trial
 		return
 	}
 	t := sl.latestTask()

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
-	"github.com/swarmnet/swarmnet/manager/volumeplacement"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -57,7 +57,7 @@ func StatusIn(v *state.State, s model.Service) model.ServiceStatus {
 	view := v.Shared()
 	c := &statusBuilder{Service: s, tasks: slices.Collect(view.TasksByService(s.ID)), node: view.Node}
 	c.view = &view
-	c.lostError = volumeplacement.In(v).LostError
+	c.lostError = scheduler.AdviserIn(v).LostError
 	c.encrypted = view.Encrypted(&s)
 	return c.build(view.Nodes())
 }

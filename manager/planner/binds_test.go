@@ -244,13 +244,13 @@ func (c *cluster) release(asked state.ReleaseSlot) ([]state.Command, error) {
 					r.LeftFor = "another node"
 				})
 			}
-			if m.ReadOnly || asked.Node == "" {
+			if m.ReadOnly || plan.Node == "" {
 				continue
 			}
-			if c.disks.at(m.Source, asked.Node).State == model.BindMissing {
-				c.disks.put(m.Source, asked.Node, "empty")
+			if c.disks.at(m.Source, plan.Node).State == model.BindMissing {
+				c.disks.put(m.Source, plan.Node, "empty")
 			}
-			c.disks.change(m.Source, asked.Node, func(r *model.BindReport) { r.Chosen, r.LeftFor = c.now, "" })
+			c.disks.change(m.Source, plan.Node, func(r *model.BindReport) { r.Chosen, r.LeftFor = c.now, "" })
 		}
 	}
 	return plan.Commands, err

@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/swarmnet/swarmnet/manager/scheduler"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/manager/volumeplacement"
 	"github.com/swarmnet/swarmnet/model"
@@ -49,7 +50,7 @@ func (c *cluster) volumeCommand(verb, name string, args map[string][]string) (li
 		}
 		slices.Sort(lines)
 	case "warnings": // of a deploy
-		lines = slices.Concat(f.Warnings(&service), volumeplacement.WriterWarnings(c.s, &service))
+		lines = slices.Concat(f.Warnings(&service, scheduler.AdviserIn(c.s)), volumeplacement.WriterWarnings(c.s, &service))
 	case "may-scale": // as the API checks it
 		replicas, _ := strconv.Atoi(args["replicas"][0])
 		service.Spec.Replicas = uint32(replicas)

@@ -73,6 +73,9 @@ func waitsFor(t *model.Task, subject string) bool {
 // holdForLastWrites lets a task wait if it, or one of its sidecars, would go to a node without files that are yet to be
 // written. It reports whether the task waits.
 func (p *planner) holdForLastWrites(t *model.Task, to model.NodeID) bool {
+	if p.isTrial() { // this wait ends by itself
+		return false
+	}
 	tasks := []*model.Task{t}
 	for _, v := range p.view.Sidecars(p.view.Service(t.Service)) {
 		tasks = append(tasks, new(v.NextTask(t.Slot)))

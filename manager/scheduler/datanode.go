@@ -28,7 +28,7 @@ func (p *planner) placeByData(t *model.Task) bool {
 	case location.Unheard != "": // a node that has not reported its volumes may have the data
 		p.recordReason(t, p.awaitedVolumeListError(location.Unheard))
 	case location.Undecided != "": // a user must choose among several nodes
-		p.recordReason(t, p.awaitedDecisionError(t, location))
+		p.recordReason(t, p.waitError(t, location, nil))
 	case location.Node == "": // no data ties it to a node yet
 		return p.placeWithNewVolumes(t, location.Choices)
 	default:
@@ -46,11 +46,6 @@ func (p *planner) checkVolumeMoves(t *model.Task, node model.NodeID) error {
 // that ends by itself.
 func (p *planner) awaitedVolumeListError(node model.NodeID) error {
 	return model.CausePassing.Errorf("waiting for the list of volumes of node %s", p.finder.Name(node))
-}
-
-// awaitedDecisionError returns the reason for a task whose location is Undecided. No node is at fault then.
-func (p *planner) awaitedDecisionError(t *model.Task, location volumeplacement.Home) error {
-	return p.finder.Waiting(t, location, nil)
 }
 
 // oneOf returns a filter that accepts only the given nodes. If nodes is nil, it accepts all.
@@ -117,7 +112,7 @@ func (p *planner) placeOnDataNode(t *model.Task, location volumeplacement.Home) 
 		p.recordReason(t, fmt.Errorf("waiting for node %s: %w", n.Name(), why))
 	case !p.finder.FailsOver(t):
 		// It is pinned, or shares its volumes with a pinned slot.
-		p.recordReason(t, p.finder.Waiting(t, location, why))
+		p.recordReason(t, p.waitError(t, location, why))
 	case lacksRoom(why) && p.wouldDisplaceOthers(t, n.ID):
 		p.recordReason(t, fmt.Errorf("waiting for node %s, where other tasks use its volumes: %w", n.Name(), why))
 	default:
@@ -195,9 +190,15 @@ func (p *planner) mayFitSoon(t *model.Task, n *model.Node) bool {
 // against MaxPerNode, even without a task. Otherwise this task would start on their data, because replicas on one node
 // share the volumes of one name.
 func (p *planner) checkFitAwayFromData(t *model.Task, g *specGroup, node int) error {
-	why := p.checkFit(t, node)
-	if limit := t.Spec.Placement.MaxPerNode; why == nil && limit > 0 && g.pinnedSlots[p.nodes[node].ID] >= limit {
+	if why := p.checkFit(t, node); why != nil {
+		return why
+	}
+	return p.checkPinnedSlots(t, g, node)
+}
+
+func (p *planner) checkPinnedSlots(t *model.Task, g *specGroup, node int) error {
+	if limit := t.Spec.Placement.MaxPerNode; limit > 0 && g.pinnedSlots[p.nodes[node].ID] >= limit {
 		return model.CauseMaxPerNode.Errorf("it has the data of as many slots as one node may have")
 	}
-	return why
+	return nil
 }

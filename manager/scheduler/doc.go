@@ -28,4 +28,9 @@
 //
 // If there is no candidate, the task stays pending, and its status says why (reason.go). A task also waits while
 // another writer excludes it from a volume on a server (writers.go).
+//
+// # Advice
+//
+// If a task waits for its data, its status names the commands that end the wait (advice.go). Each has first been applied
+// to a draft, on which the task then got a node (trial.go).
 package scheduler

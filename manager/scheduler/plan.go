@@ -66,11 +66,11 @@ func (p *planner) watchInputs(w *agenda.Wait, t *model.Task) {
 	if agenda.TakesRoom(t) {
 		w.On(agenda.Room)
 	}
-	if t.Spec.HasData() || binds.Watched(t.Spec) != nil {
+	if binds.Watched(t.Spec) != nil {
 		w.On(agenda.Volumes)
 	}
-	if isOwnerOrSidecar(p.view, t) {
-		w.On(agenda.Room, agenda.Volumes)
+	if t.Spec.HasData() || isOwnerOrSidecar(p.view, t) { // it may get advice, whose trial places other slots, too
+		w.On(agenda.Room, agenda.Volumes, agenda.Networks, agenda.DataTasks)
 	}
 	if waitsFor(t, lastWritesOfSharer) {
 		w.On(agenda.Tasks)
@@ -137,6 +137,8 @@ type planner struct {
 	// roomSetAside has, by node, the reservations of tasks that are not assigned yet, but will be. These are the sidecars
 	// of the owners that this pass has assigned or, in PlanBinds, the tasks of new services.
 	roomSetAside []model.Resources
+	// standIns is nil except in a trial. It then gets the outcome of each slot, by id, and no task is written.
+	standIns map[string]placement
 }
 
 const noNode = -1
@@ -180,7 +182,12 @@ func (p *planner) specGroupOf(t *model.Task) *specGroup {
 			g.matchingNodes = append(g.matchingNodes, i)
 		}
 	}
-	tasks := slices.Collect(p.view.TasksByService(t.Service))
+	// The load and the failures only choose among the nodes that fit. A trial ignores them, so that it does not cost
+	// more in a larger service.
+	var tasks []*model.Task
+	if !p.isTrial() {
+		tasks = slices.Collect(p.view.TasksByService(t.Service))
+	}
 	g.outgoingTasks = make([]int, len(p.nodes))
 	g.failureRank = make([]int, len(p.nodes))
 	for id, weight := range failureWeights(tasks, t.SpecVersion, p.draft.Now()) {
@@ -189,7 +196,8 @@ func (p *planner) specGroupOf(t *model.Task) *specGroup {
 		}
 	}
 	g.rank = p.rankNodes(p.view.Service(t.Service), g.failureRank)
-	if t.Spec.Pinned() { // the slots are the load, because each will return to its node
+	countsSlots := !p.isTrial() || t.Spec.Placement.MaxPerNode > 0
+	if t.Spec.Pinned() && countsSlots { // the slots are the load, because each will return to its node
 		g.pinnedSlots = map[model.NodeID]uint32{}
 		for sl := range p.draft.View().Slots(t.Service) {
 			g.pinnedSlots[sl.Node]++
@@ -286,8 +294,15 @@ func (p *planner) assignAndCount(g *specGroup, t *model.Task, node int) bool {
 	return true
 }
 
-// recordReason records why a task has no node.
+// recordReason records why a task has no node. A wait for data gets its advice here.
 func (p *planner) recordReason(t *model.Task, why error) {
+	if p.isTrial() {
+		p.standIns[slotIDOf(t)] = placement{why: why}
+		return
+	}
+	if w, ok := errors.AsType[*dataWait](why); ok {
+		why = p.withAdvice(w)
+	}
 	if t.Status.Message != why.Error() {
 		p.draft.Do(state.SetTaskMessage{Task: t.ID, Message: why.Error(), Cause: model.CauseOf(why)})
 	}
@@ -310,6 +325,10 @@ func (p *planner) assign(t *model.Task, node int) bool {
 	newFolders := p.bindsOf(t).NewFolders(id)
 	if t.Spec.HasData() {
 		p.recordCurrentCopies(t, id)
+	}
+	if p.isTrial() {
+		p.assignStandIn(t, node)
+		return true
 	}
 	if p.draft.Do(state.AssignTask{Task: t.ID, Node: id, NewFolders: newFolders}).Err != nil {
 		return false
@@ -365,5 +384,5 @@ func (p *planner) placeGlobal(t *model.Task, id model.NodeID) {
 		}
 		why = fmt.Errorf("node %s: %w", p.nodes[i].Name(), why)
 	}
-	p.recordReason(t, p.withLossAdvice(why, id))
+	p.recordReason(t, p.withLossAdvice(t, why, id))
 }

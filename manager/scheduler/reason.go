@@ -29,7 +29,7 @@ func (p *planner) noNodeReasonBy(t *model.Task, g *specGroup, check func(node in
 	}
 	for _, n := range g.matchingNodes {
 		if why := check(n); why != nil {
-			nodesByReason[p.withLossAdvice(why, p.nodes[n].ID).Error()]++
+			nodesByReason[p.withLossAdvice(t, why, p.nodes[n].ID).Error()]++
 			codes[string(model.CauseOf(why).Code)] = true
 		}
 	}
@@ -49,14 +49,4 @@ func (p *planner) noNodeReasonBy(t *model.Task, g *specGroup, check func(node in
 	// The subject lists the codes, so that programs need not parse the message.
 	cause := model.CauseNoNode.Of(strings.Join(slices.Sorted(maps.Keys(codes)), " "))
 	return cause.Errorf("no suitable node (%s)", strings.Join(parts, "; "))
-}
-
-// withLossAdvice adds advice to the reason why a node cannot take a task, if the reason is a lost volume.
-func (p *planner) withLossAdvice(why error, node model.NodeID) error {
-	c := model.CauseOf(why)
-	if c.Code != model.CauseVolumeLost {
-		return why
-	}
-	c.Advice = p.finder.LossAdvice(c.Subject, node)
-	return c.Errorf("%w: %s", why, c.Advice)
 }

@@ -13,20 +13,26 @@ import (
 // Releases has the commands that release a slot, and those that write to its folders. They must share one log entry, so
 // that no task starts in between.
 type Releases struct {
+	Node     model.NodeID // the slots go there; if it is empty, the scheduler chooses
 	Commands []state.Command
 	Tasks    []*model.Task // the next tasks of the released slots
 	Notes    []string
 }
 
-// PlanReleases is PlanRelease for a slot and the sharers of its folders. The error may be a *state.Rejection.
+// PlanReleases plans `swarmnet service release`, by which a user lets a slot start without its data. If that names no
+// node, one with imported copies is chosen. The error may be a *state.Rejection.
 func PlanReleases(v *state.State, first state.ReleaseSlot, now time.Time) (plan Releases, _ error) {
 	service, _ := v.Service(first.Service)
+	d, finder := state.NewDraft(v, now), volumeplacement.In(v)
+	queue := []*model.Task{new(service.NextTask(first.Slot))}
+	if first.Node == "" {
+		first.Node = finder.ImportNode(queue[0])
+	}
+	plan.Node = first.Node
 	if node := binds.Node(service.Spec); node != "" && node != first.Node {
 		return plan, fmt.Errorf("a deploy of an older swarmnet has constrained service %s to its node: upgrade all "+
 			"managers, and deploy its stack again", service.Spec.Name)
 	}
-	d, finder := state.NewDraft(v, now), volumeplacement.In(v)
-	queue := []*model.Task{new(service.NextTask(first.Slot))}
 	isQueued := map[string]bool{model.SlotID(first.Service, first.Slot): true}
 	enqueue := func(tasks []*model.Task) {
 		for _, t := range tasks {
@@ -46,7 +52,7 @@ func PlanReleases(v *state.State, first state.ReleaseSlot, now time.Time) (plan 
 			continue
 		}
 		asked := state.ReleaseSlot{Service: t.Service, Slot: t.Slot, Node: first.Node, Stop: first.Stop}
-		release, notes, err := PlanRelease(d.View(), asked)
+		release, notes, err := volumeplacement.In(d.View()).Release(asked)
 		if err != nil {
 			return Releases{}, err
 		}

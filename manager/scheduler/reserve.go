@@ -13,6 +13,9 @@ func (p *planner) checkFit(t *model.Task, node int) error {
 	if why := p.bindsOf(t).Check(n.ID); why != nil {
 		return why
 	}
+	if why := p.checkStandIns(t, n.ID); why != nil {
+		return why
+	}
 	return p.checkRoom(node, t)
 }
 

@@ -63,7 +63,7 @@ func (p *planner) newMember(t *model.Task) member {
 	case location.Unheard != "": // a node that has not reported its volumes may have the data
 		m.waitReason = p.awaitedVolumeListError(location.Unheard)
 	case location.Undecided != "": // a user must choose among several nodes
-		m.waitReason = p.awaitedDecisionError(t, location)
+		m.waitReason = p.waitError(t, location, nil)
 	case location.Node != "":
 		m.tiedToData = !p.finder.FailsOver(t) || p.isDataNodeUsable(m)
 	}
@@ -231,11 +231,11 @@ func (p *planner) noNodeForGroupReason(all []member) error {
 		case !m.tiedToData:
 			continue
 		case !exists:
-			return p.finder.Waiting(m.Task, m.location, errors.New("it was removed"))
+			return p.waitError(m.Task, m.location, errors.New("it was removed"))
 		case model.CauseOf(p.checkFit(m.Task, dataNode)).Code == model.CauseVolumeLost: // this has advice of its own
-			return p.finder.Waiting(m.Task, m.location, p.checkFit(m.Task, dataNode))
+			return p.waitError(m.Task, m.location, p.checkFit(m.Task, dataNode))
 		case lastTied != nil && lastTied.location.Node != m.location.Node: // the data of two members is on different nodes
-			return p.finder.Apart(m.Task, m.location, lastTied.SlotName(), lastTied.location.Node)
+			return p.apartError(m.Task, m.location, lastTied.SlotName(), lastTied.location.Node)
 		}
 		switch why := p.checkFitForAll(all, dataNode); {
 		case why == nil:
@@ -243,11 +243,11 @@ func (p *planner) noNodeForGroupReason(all []member) error {
 		case lacksRoom(why) && p.mayFitSoon(m.Task, p.nodes[dataNode]):
 			return fmt.Errorf("waiting for node %s: %w", p.nodes[dataNode].Name(), why)
 		case model.CauseOf(why).Code == model.CauseConstraints && m.meetsConstraints(*p.nodes[dataNode]):
-			// The node fails the constraints of another member. The cause is stripped, because Waiting would replace the message
-			// that names that member.
-			return p.finder.Waiting(m.Task, m.location, errors.New(why.Error()))
+			// The node fails the constraints of another member. The cause is stripped, because waitError would replace the
+			// message that names that member.
+			return p.waitError(m.Task, m.location, errors.New(why.Error()))
 		default:
-			return p.finder.Waiting(m.Task, m.location, why)
+			return p.waitError(m.Task, m.location, why)
 		}
 	}
 	owner := all[0].Task
@@ -268,6 +268,11 @@ func (p *planner) placeSidecar(t *model.Task) {
 		p.recordReason(t, awaitedOwnerError(t, owner))
 		return
 	}
+	p.placeBeside(t, owner, node)
+}
+
+// placeBeside is placeSidecar for an owner that has a node.
+func (p *planner) placeBeside(t, owner *model.Task, node int) {
 	m := p.newMember(t)
 	why := p.checkFitForAll([]member{m}, node)
 	awaitsPredecessor := lacksRoom(why) && p.isPredecessorStopping(t)
@@ -275,7 +280,7 @@ func (p *planner) placeSidecar(t *model.Task) {
 	case m.waitReason != nil:
 		p.recordReason(t, m.waitReason)
 	case m.tiedToData && m.location.Node != owner.Node:
-		p.recordReason(t, p.finder.Apart(t, m.location, owner.SlotName(), owner.Node))
+		p.recordReason(t, p.apartError(t, m.location, owner.SlotName(), owner.Node))
 	case why == nil:
 		p.assign(t, node)
 	case p.nodes[node].Status.State == model.NodeDisconnected || awaitsPredecessor:
@@ -283,7 +288,7 @@ func (p *planner) placeSidecar(t *model.Task) {
 		p.recordReason(t, model.CausePassing.Errorf("waiting for node %s: %v", p.nodes[node].Name(), why))
 	default:
 		why = fmt.Errorf("it shares the network of %s on node %s: %w", owner.ShortName(), p.nodes[node].Name(), why)
-		p.recordReason(t, p.withLossAdvice(why, owner.Node))
+		p.recordReason(t, p.withLossAdvice(t, why, owner.Node))
 	}
 }
 

@@ -19,12 +19,6 @@ func PlanMove(v *state.State, name string, to model.Node, force bool, now time.T
 	return volumeplacement.In(v).Move(name, to, force, now)
 }
 
-// PlanRelease completes a release, by which a user lets a slot start without its data. It adds the decision about the
-// slot's volumes, and returns lines that tell the user the consequences. The command is nil if nothing is left to do.
-func PlanRelease(v *state.State, c state.ReleaseSlot) (state.Command, []string, error) {
-	return volumeplacement.In(v).Release(c)
-}
-
 // PlanFirstUse returns a command to propose together with the creation of a service. It reserves a node for the
 // service's new volumes. That node also suits companions: services that may share them, but do not exist yet. The
 // command is nil if there is nothing to reserve. It changes the draft, which must never be proposed.

@@ -36,7 +36,7 @@ func TestOnlyDataThatAFailoverHasLeftIsMentioned(t *testing.T) {
 		if other != "" {
 			t.Errorf("%+v: the old copy causes %q", c, other)
 		}
-		for _, line := range append(In(s).Warnings(&web), WriterWarnings(s, &web)...) {
+		for _, line := range append(In(s).Warnings(&web, nil), WriterWarnings(s, &web)...) {
 			if !strings.Contains(line, "the volume on /data") {
 				t.Errorf("%+v: the service gets the warning %q", c, line)
 			}

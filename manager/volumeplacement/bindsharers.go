@@ -226,14 +226,6 @@ func (vt volumeTask) folderSharers() []volumeTask {
 	return group[1:]
 }
 
-// folderSharersLeaving returns the folderSharers that a release to a node takes along. node may be empty.
-func (vt volumeTask) folderSharersLeaving(node model.NodeID) []volumeTask {
-	if node == vt.slot.Node {
-		return nil
-	}
-	return vt.folderSharers()
-}
-
 // FolderSharers returns the next tasks of the slots that a release must take along, because they write to the same
 // folders as a task, or share its network namespace.
 func (f Finder) FolderSharers(t *model.Task) (tasks []*model.Task) {

@@ -21,7 +21,8 @@
 //     first use, a failover and release.go. move.go plans a move.
 //  2. Services that share volumes are one group: group.go, and partners.go before they are placed.
 //     sidecars.go adds those that share their network namespaces.
-//  3. Data is never replaced silently: location.go lets a task wait, advice.go and warnings.go say why.
+//  3. Data is never replaced silently: location.go lets a task wait, and warnings.go says why. Package scheduler
+//     finds the advice, among the nodes that advice.go suggests.
 //  4. A second writer is announced: writers.go.
 //  5. Other mounts hold a task only while they have data: holds.go. binds.go finds the nodes that suit its bind mounts.
 package volumeplacement

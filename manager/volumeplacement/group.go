@@ -85,9 +85,9 @@ func (vt volumeTask) otherGroupMembers() (out []volumeTask) {
 	return out
 }
 
-// isGroupLargerThan reports whether more than limit slots share the task's volumes. It examines no more slots than
-// that.
-func (vt volumeTask) isGroupLargerThan(limit int) bool {
+// IsGroupLargerThan reports whether more than limit slots share a task's volumes. It examines no more slots than that.
+func (f Finder) IsGroupLargerThan(t *model.Task, limit int) bool {
+	vt := f.volumeTaskOf(t)
 	var names []string
 	for _, s := range vt.sources() {
 		names = append(names, s.Name)
@@ -109,10 +109,9 @@ func (vt volumeTask) isGroupLargerThan(limit int) bool {
 	return false
 }
 
-// suitableNodes returns the few best nodes that suit the task. The more of the slots in others a node also suits, the
-// better it is. Among equals, nodes that accept containers come first.
+// suitableNodes returns the nodes that suit the task, the best first. The more of the slots in others a node also suits,
+// the better it is. Among equals, nodes that accept containers come first.
 func (vt volumeTask) suitableNodes(others []volumeTask) []model.NodeID {
-	const maxNodes = 8
 	nodes := vt.nodesSuiting(vt.allNodes(), vt.Task)
 	score := map[model.NodeID]int{}
 	for _, m := range others {
@@ -126,7 +125,7 @@ func (vt volumeTask) suitableNodes(others []volumeTask) []model.NodeID {
 		}
 	}
 	slices.SortStableFunc(nodes, func(a, b model.NodeID) int { return score[b] - score[a] })
-	return nodes[:min(len(nodes), maxNodes)]
+	return nodes
 }
 
 // takesContainers reports whether a node is ready and active, and has containerd.

@@ -177,32 +177,6 @@ func (f Finder) ImportNode(t *model.Task) (best model.NodeID) {
 	return best
 }
 
-// LostError explains what happens to a task whose node is down. It is model.Task.LostError, but advises a release to
-// an imported copy if there is one, or to the data of the slot's next task.
-func (f Finder) LostError(t *model.Task, nodeName string) error {
-	err := t.LostError(nodeName)
-	c := model.CauseOf(err)
-	if !c.SlotWaits() { // the slot does not wait for a user
-		return err
-	}
-	service := f.state.Shared().Service(t.Service)
-	if service == nil {
-		return err
-	}
-	vt := f.volumeTaskOf(new(service.NextTask(t.Slot)))
-	// After an update of the mounts, the next task may have data on other nodes, and share it with tasks that run.
-	dataElsewhere := filter(vt.dataCopies(), func(c *model.VolumeCopy) bool { return c.Node != t.Node })
-	node := f.ImportNode(vt.Task)
-	if node == "" && dataElsewhere == nil {
-		return err
-	}
-	if usable := filter(dataElsewhere, vt.allowsNodeOf); node == "" && usable != nil {
-		node = newestFirst(usable)[0].Node
-	}
-	c.Advice = vt.releaseAdvice(node)
-	return c.Errorf("%s waits for its data on node %s (it is down): %s", t.SlotName(), nodeName, c.Advice)
-}
-
 // RestoreAdvice says how the volumes of a task return from a backup. It returns "" if the task has none, or a backup
 // has been imported already.
 func (f Finder) RestoreAdvice(t *model.Task) string {

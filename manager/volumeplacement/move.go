@@ -16,19 +16,16 @@ import (
 // group goes along: the slots that use it, and their other volumes on the same node. The managers record each choice of
 // a current copy as a decision with a number, its generation. The highest wins.
 
-// withoutForce is the argument force for a move without --force.
-const withoutForce = false
-
 // Move returns the command that begins to move a volume to a node, with the other volumes of its group. If the volume
 // is there already, From equals To, and the caller cancels any move away from there. With force, the files of bind
-// mounts may stay behind.
+// mounts may stay behind. A refusal that ends by itself has model.CausePassing.
 func (f Finder) Move(name string, to model.Node, force bool, now time.Time) (c state.BeginMove, err error) {
 	// If the copy on that node is being moved away, the user wants to cancel that. No check may prevent it.
 	if source, _ := f.state.Volume(name, to.ID); f.state.Moves(&source) {
 		return state.BeginMove{Volumes: []string{name}, From: to.ID, To: to.ID}, nil
 	}
 	if id := f.unreportedNode(); id != "" {
-		return c, fmt.Errorf("node %s has not reported its volumes yet: try again", f.Name(id))
+		return c, model.CausePassing.Errorf("node %s has not reported its volumes yet: try again", f.Name(id))
 	}
 	g, err := f.movingGroup(name, to)
 	if err != nil {
@@ -86,13 +83,6 @@ func (f Finder) movingGroup(name string, to model.Node) (group, error) {
 			candidates: found}))
 	}
 	return f.wholeGroupOf(found[0]), nil // found[0] is the first of the group's volumes
-}
-
-// tryMove reports whether `swarmnet volume move` would take the copy c to a node, and returns the group that would go.
-func (f Finder) tryMove(c *model.VolumeCopy, to model.Node) (g group, possible bool) {
-	g, err := f.movingGroup(c.Name, to)
-	takesThisCopy := err == nil && g.volumes[0] == c // the command names only the volume, so it may choose another copy
-	return g, takesThisCopy && f.checkGroupMove(g, to, withoutForce) == nil
 }
 
 func perNodeVolumeError(s *model.Service, name string) error {
@@ -203,7 +193,7 @@ func (f Finder) checkPresentTasks(g group, c state.BeginMove, to model.Node) err
 		}
 		for _, t := range f.state.TasksOnVolumes(c.From, []string{name}) {
 			if f.volumeTaskOf(&t).isJob {
-				return fmt.Errorf("job %s is using volume %s: wait until it has ended", t.ServiceName, name)
+				return model.CausePassing.Errorf("job %s is using volume %s: wait until it has ended", t.ServiceName, name)
 			}
 		}
 	}

@@ -27,7 +27,7 @@ func (f Finder) Release(c state.ReleaseSlot) (state.Command, []string, error) {
 	}
 	asksForOtherNode := c.Node != "" && c.Node != vt.slot.Node
 	// The release of another slot may have taken this one along, so that it runs again.
-	hasGoneAlong := vt.slot.Carried && vt.hasLiveTask() && !vt.awaitsLostTask()
+	hasGoneAlong := vt.slot.Carried && vt.hasLiveTask() && !f.AwaitsLostTask(vt.Task)
 	if hasGoneAlong && !asksForOtherNode && !c.Stop {
 		return nil, []string{vt.SlotName() + " has already gone to " + f.Name(vt.slot.Node) + " with its group"}, nil
 	}
@@ -133,7 +133,9 @@ func (vt volumeTask) slotsCarriedTo(node model.NodeID) []volumeTask {
 	}
 	nodes := []model.NodeID{node}
 	if node == "" {
+		const maxNodes = 8
 		nodes = vt.suitableNodes(others)
+		nodes = nodes[:min(len(nodes), maxNodes)]
 	}
 	carried := map[string]bool{}
 	// The search ends early once all members are known to go along.

@@ -1,7 +1,6 @@
 package volumeplacement
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/swarmnet/swarmnet/model"
@@ -47,42 +46,4 @@ func describeShared(others []volumeTask) string {
 		return "volumes or a network"
 	}
 	return "volumes"
-}
-
-// Apart returns the error for a task that waits because its data is on loc.Node, but peer, a slot whose network
-// namespace it shares, is on node.
-func (f Finder) Apart(t *model.Task, loc Home, peer string, node model.NodeID) error {
-	vt := f.volumeTaskOf(t)
-	c := model.CauseAwaitsUser.Of(t.SlotName())
-	c.Advice = vt.namespaceMoveAdvice(node)
-	if c.Advice == "" {
-		c.Advice = cmp.Or(vt.namespaceMoveAdvice(loc.Node), vt.releaseAdvice(node))
-	}
-	return c.Errorf("%s waits for a decision (its data is on node %s, but it shares the network of %s on %s): %s",
-		t.SlotName(), f.Name(loc.Node), peer, f.Name(node), c.Advice)
-}
-
-// namespaceMoveAdvice returns a command that moves data of the task, or of a task in its network namespace, to a node.
-// The command names one volume, because a move takes the peers' volumes on the same node along. It returns "" unless
-// all these tasks can run there, and all their volumes can be moved there.
-func (vt volumeTask) namespaceMoveAdvice(node model.NodeID) (advice string) {
-	if !vt.takesContainers(node) {
-		return ""
-	}
-	to := *vt.state.Shared().Node(node)
-	for _, m := range append(vt.namespacePeers(), vt) {
-		if m.checkTaskMove(to, withoutForce) != nil {
-			return ""
-		}
-		for _, s := range m.sources() {
-			if s.dataCopy == nil || s.dataCopy.Node == node {
-				continue
-			}
-			if g, possible := vt.tryMove(s.dataCopy, to); !possible || g.hasNamesakeOf(m.dataCopies()) {
-				return ""
-			}
-			advice = "`swarmnet volume move " + s.Name + " " + to.Name() + "` takes the data along"
-		}
-	}
-	return advice
 }

@@ -101,7 +101,7 @@ func isWrittenByExtraReplica(c *model.VolumeCopy) bool {
 
 // Split warns that the replicas of a service have different files in a volume. found describes that, and
 // fix says what to do. Both are empty if there is nothing to warn of.
-func (f Finder) Split(s *model.Service) (found, fix string) {
+func (f Finder) Split(s *model.Service, a Adviser) (found, fix string) {
 	if s.Spec.Mode != model.Replicated || wantsPerNodeVolumes(s.Spec) {
 		return "", ""
 	}
@@ -109,7 +109,7 @@ func (f Finder) Split(s *model.Service) (found, fix string) {
 		if m.ReadOnly || !mayBeSplit(f.state, m) {
 			continue
 		}
-		found, fix = f.describeSplit(s, m)
+		found, fix = f.describeSplit(s, m, a)
 		if found != "" {
 			return found, fix + "; if each node is to have its own files, add the label " +
 				ownlabels.PerNodeVolumes + "=true"
@@ -119,7 +119,7 @@ func (f Finder) Split(s *model.Service) (found, fix string) {
 }
 
 // describeSplit is Split for one mount. Its fix gathers all replicas and their files on the node of the first slot.
-func (f Finder) describeSplit(s *model.Service, m model.Mount) (found, fix string) {
+func (f Finder) describeSplit(s *model.Service, m model.Mount, a Adviser) (found, fix string) {
 	name := s.Spec.Name
 	first := f.volumeTaskOf(new(s.NextTask(1)))
 	firstSlotNode := first.slot.Node
@@ -127,14 +127,15 @@ func (f Finder) describeSplit(s *model.Service, m model.Mount) (found, fix strin
 	if firstSlotNode != "" && f.state.Shared().Node(firstSlotNode) == nil {
 		return "", ""
 	}
-	var steps []string             // the commands to advise; maxWarnings limits them, too
+	var replicas []*model.Task     // those on other nodes; maxWarnings limits the commands, too
 	var exportNodes []model.NodeID // may have files that firstSlotNode lacks
 	// `service release` restarts each replica on another node beside the first one.
 	for sl := range f.state.Slots(s.ID) {
 		apart := firstSlotNode != "" && sl.Node != "" && sl.Node != firstSlotNode
-		if apart && sl.Number <= s.Spec.Replicas && len(steps) < maxWarnings {
-			steps = append(steps, fmt.Sprintf("`swarmnet service release --stop --node %s %s.%d`",
-				f.Name(firstSlotNode), name, sl.Number))
+		if apart && sl.Number <= s.Spec.Replicas && len(replicas) < maxWarnings {
+			t := s.NextTask(sl.Number)
+			t.Spec.Placement.MaxPerNode = 0 // the fix begins by removing that limit
+			replicas = append(replicas, &t)
 			// The replica's files must be exported if it has been on that node (Used), even if the node has not
 			// reported any yet. A recorded copy is not the replica's own.
 			if c, _ := f.state.Volume(m.Source, sl.Node); sl.Used && !c.Recorded() {
@@ -152,12 +153,8 @@ func (f Finder) describeSplit(s *model.Service, m model.Mount) (found, fix strin
 	exportNodes = slices.DeleteFunc(exportNodes, isRemoved)
 	slices.Sort(exportNodes)
 	exportNodes = slices.Compact(exportNodes)
-	exportNodes = exportNodes[:min(len(exportNodes), maxWarnings-len(steps))]
-	for _, node := range exportNodes {
-		steps = append(steps, fmt.Sprintf("`swarmnet --node %s volume export %s | swarmnet cp - %s.1:%s`",
-			f.Name(node), m.Source, name, m.Target))
-	}
-	if steps == nil {
+	exportNodes = exportNodes[:min(len(exportNodes), maxWarnings-len(replicas))]
+	if len(replicas)+len(exportNodes) == 0 {
 		return "", ""
 	}
 	found = fmt.Sprintf("each node has its own volume %s, so a task of %s lacks the files that were written on other "+
@@ -169,7 +166,16 @@ func (f Finder) describeSplit(s *model.Service, m model.Mount) (found, fix strin
 	if s.Spec.Task.Placement.MaxPerNode > 0 {
 		fix = "remove the limit of replicas per node; "
 	}
-	fix += "to join files such as uploads, but never those of a database, run " + strings.Join(steps, ", ")
+	fix += "to join files such as uploads, but never those of a database, "
+	steps, err := a.Gather(replicas, firstSlotNode)
+	if err != nil {
+		return found, fix + fmt.Sprintf("first let %s take all replicas (%v)", f.Name(firstSlotNode), err)
+	}
+	for _, node := range exportNodes {
+		steps = append(steps, fmt.Sprintf("`swarmnet --node %s volume export %s | swarmnet cp - %s.1:%s`",
+			f.Name(node), m.Source, name, m.Target))
+	}
+	fix += "run " + strings.Join(steps, ", ")
 	if len(exportNodes) > 0 {
 		fix += ", and delete the exported volumes"
 	}

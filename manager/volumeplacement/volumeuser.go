@@ -106,10 +106,10 @@ func (vt volumeTask) hasLiveTask() bool {
 	return false
 }
 
-// awaitsLostTask reports whether the slot has a task on a node that is down, and waits for it until it is released.
-func (vt volumeTask) awaitsLostTask() bool {
-	for o := range vt.state.Shared().TasksBeside(vt.Task) {
-		if vt.state.Shared().Lost(o) && o.OnNodeLoss() == model.NodeLossWait {
+// AwaitsLostTask reports whether t's slot has a task on a node that is down, and waits for it until it is released.
+func (f Finder) AwaitsLostTask(t *model.Task) bool {
+	for o := range f.state.Shared().TasksBeside(t) {
+		if f.state.Shared().Lost(o) && o.OnNodeLoss() == model.NodeLossWait {
 			return true
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet/internal/storage/volumename"
 	"github.com/swarmnet/swarmnet/model"
@@ -24,11 +25,11 @@ const (
 const hasSeparateVolumes = "service %s has a separate volume %s on each node, and "
 
 // Warnings says where the tasks of a service get other data than a person may expect.
-func (f Finder) Warnings(s *model.Service) (out []string) {
+func (f Finder) Warnings(s *model.Service, a Adviser) (out []string) {
 	if s.Spec.Task.LocalVolumes() == nil {
 		return nil
 	}
-	if found, fix := f.Split(s); found != "" { // its replicas may have different files
+	if found, fix := f.Split(s, a); found != "" { // its replicas may have different files
 		out = append(out, found+": "+fix)
 	}
 	numbers := []uint32{globalSlot}
@@ -45,7 +46,7 @@ func (f Finder) Warnings(s *model.Service) (out []string) {
 			if m, anonymous := volumename.AnonymousIn(t.Spec, u.Name); anonymous && (m.Scratch() || !u.Follows) {
 				continue // it has no data, or each node of a global service is meant to have its own
 			}
-			for _, line := range []string{vt.sharingWarning(u), vt.otherCopiesWarning(u, loc)} {
+			for _, line := range []string{vt.sharingWarning(u), vt.otherCopiesWarning(u, loc, a)} {
 				// A slot that is scaled down gets no task, and so no warning.
 				if line != "" && !vt.isScaledDownReplica(u.Name) && !slices.Contains(out, line) {
 					out = append(out, line)
@@ -90,7 +91,7 @@ func (vt volumeTask) areNeverApart(o *model.Service) bool {
 }
 
 // otherCopiesWarning warns if a volume has data on a node where the task does not start.
-func (vt volumeTask) otherCopiesWarning(u model.VolumeUse, loc Home) string {
+func (vt volumeTask) otherCopiesWarning(u model.VolumeUse, loc Home, a Adviser) string {
 	data := filter(vt.state.Shared().Copies(u.Name), func(c *model.VolumeCopy) bool {
 		return (c.MayHaveData() || c.Lost()) && !vt.Dispensable(c)
 	})
@@ -99,7 +100,7 @@ func (vt volumeTask) otherCopiesWarning(u model.VolumeUse, loc Home) string {
 	mayHaveUnknownData := loc.Unheard != "" && !vt.isReady(loc.Unheard) && !vt.slot.Used
 	switch {
 	case loc.Undecided != "" && !vt.slot.Released: // a person must choose among several copies
-		return vt.Waiting(vt.Task, loc, nil).Error()
+		return a.Undecided(vt.Task, loc)
 	case data == nil && !u.Follows && mayHaveUnknownData: // unlike a single task, replicas will not wait for that data
 		return fmt.Sprintf(hasSeparateVolumes+"a new one starts empty; node %s has not reported its volumes yet: "+
 			"look for older data with `swarmnet volume ls` when it is back", vt.ServiceName, u.Name, vt.Finder.Name(loc.Unheard))
@@ -259,7 +260,7 @@ func (f Finder) ServiceHolder(name string, node model.NodeID) model.NodeID {
 }
 
 // Misplaced says why a running task does not have the current data, and how to move it there. found is empty if it has.
-func (f Finder) Misplaced(t *model.Task) (found, fix string) {
+func (f Finder) Misplaced(t *model.Task, a Adviser) (found, fix string) {
 	vt := f.volumeTaskOf(t)
 	for _, s := range vt.sources() {
 		data := s.dataCopy
@@ -267,7 +268,13 @@ func (f Finder) Misplaced(t *model.Task) (found, fix string) {
 			data = f.latestCopies(s.Name)[0] // an empty volume of its own is of no use to a reader
 		}
 		if s.Follows && data != nil && data.Node != t.Node && data.MayHaveData() && !f.Dispensable(data) {
-			return f.Elsewhere(s.Name, t.Node), vt.releaseCommand(data.Node) + " moves it there"
+			found = f.Elsewhere(s.Name, t.Node)
+			commands, err := a.Gather([]*model.Task{new(vt.service.NextTask(t.Slot))}, data.Node)
+			if err != nil {
+				const text = "let %s take it, because a release would not help yet: %v"
+				return found, fmt.Sprintf(text, f.Name(data.Node), err)
+			}
+			return found, strings.Join(commands, " and then ") + " moves it there"
 		}
 	}
 	return "", ""

@@ -57,7 +57,7 @@ func TestCopyThatAMoveLeftBehindStaysOutdatedBesideReplicas(t *testing.T) {
 			web.Spec.Mode, web.Spec.Replicas = model.Global, 0
 		}
 		s, old := afterMove(t, web)
-		if got := In(s).Warnings(&web); (got != nil) != c.warns {
+		if got := In(s).Warnings(&web, nil); (got != nil) != c.warns {
 			t.Errorf("%+v: the service gets the warnings %q", c, got)
 		}
 		if got := Conditions(s, "data")[old]; got != c.old {

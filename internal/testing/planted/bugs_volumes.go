@@ -22,7 +22,7 @@ func volumeBugs() []Bug {
 		Test: Test{"manager/planner", "TestFirstUseAwaitsTheListsOfVolumes"},
 		Why:  "A task starts before the nodes have said where its data is.",
 	}, {
-		Name: "volume-bad-advice", File: "manager/volumeplacement/advice.go",
+		Name: "volume-bad-advice", File: "manager/scheduler/trial.go",
 		Old:  "flags = \"--stop \"",
 		New:  "flags = \"\"",
 		Test: model,
