@@ -84,6 +84,63 @@ func BenchmarkPlanWaitingGroup(b *testing.B) {
 	}
 }
 
+// BenchmarkPlanWaitingSlots evaluates slots that wait for their own volumes on 25 drained nodes of 50.
+func BenchmarkPlanWaitingSlots(b *testing.B) {
+	for _, shape := range []struct{ services, replicas int }{{10, 1}, {1000, 1}, {1, 10}, {1, 1000}} {
+		b.Run(fmt.Sprintf("%dx%d", shape.services, shape.replicas), func(b *testing.B) {
+			l := withWaitingSlots(b, shape.services, shape.replicas)
+			b.ReportAllocs()
+			for b.Loop() {
+				Plan(l.s, l.now)
+			}
+		})
+	}
+}
+
+func withWaitingSlots(t testing.TB, services, replicas int) *large {
+	const nodes = 50
+	l := newLarge(t, 0, 0, 0)
+	setAvailability := func(from, to int, a model.Availability) {
+		for i := from; i < to; i++ {
+			l.apply(state.UpdateNode{ID: nodeID(fmt.Sprint(i)), Spec: model.NodeSpec{Availability: a}})
+		}
+	}
+	for i := range nodes {
+		id := nodeID(fmt.Sprint(i))
+		open := l.open(id, i).(state.OpenSession)
+		open.Description.Containerd = "2"
+		l.apply(state.CreateNode{Node: model.Node{ID: id}}, open)
+	}
+	setAvailability(nodes/2, nodes, model.AvailabilityPause)
+	for i := range services {
+		l.add(fmt.Sprint("s", i), func(s *model.ServiceSpec) {
+			s.Replicas = uint32(replicas)
+			s.Networks = []model.NetworkAttachment{}
+			s.Task.Command = nil
+			s.Task.Container = &model.Container{Image: "db"}
+			s.Task.Mounts = []model.Mount{{Type: model.MountVolume, Source: s.Name, Target: "/data"}}
+			if replicas > 1 {
+				s.Task.Templates = true
+				s.Task.Mounts[0].Source += "-{{.Task.Slot}}"
+			}
+		})
+	}
+	l.settle()
+	setAvailability(nodes/2, nodes, model.AvailabilityActive)
+	setAvailability(0, nodes/2, model.AvailabilityDrain)
+	l.settle()
+	advised := 0
+	for task := range l.s.Tasks() {
+		if strings.Contains(task.Status.Message, "takes the data along") {
+			advised++
+		}
+	}
+	if advised != services*replicas {
+		t.Fatalf("%d slots are advised to move", advised)
+	}
+	return l
+}
+
 // BenchmarkApplyPortRange applies the changes of a service with 10,001 ports, as each manager does, and what the leader
 // plans after them.
 func BenchmarkApplyPortRange(b *testing.B) {
