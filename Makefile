@@ -21,7 +21,7 @@ override RUN := $(value RUN)
 export RUN
 
 .PHONY: build help demo check test test-newcomer test-extra test-unit test-kernel test-simulation test-seeds test-race test-large
-.PHONY: e2e e2e-vm e2e-hosts test-deploy test-fresh test-full test-platforms planted fuzz bench
+.PHONY: e2e e2e-vm e2e-hosts test-deploy test-fresh test-full test-platforms bin/cputime planted fuzz bench
 .PHONY: verify lint apidiff proto bpf packages release vagrant-box update-dependencies vulncheck fmt clean
 
 build: ## build bin/swarmnet
@@ -79,6 +79,8 @@ test-platforms: ## other kernels, architectures and engines, packaging and Vagra
 	.ci/run platforms
 test-fresh: ## make demo and make test in a minimal Debian
 	.ci/fresh
+bin/cputime: # measures the steps of .ci/run
+	go build -o $@ ./internal/testing/cputime
 
 planted: ## check that the tests catch planted bugs, or those whose names begin with NAME
 	go test -run EveryBugCompiles ./internal/testing/planted

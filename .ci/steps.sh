@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The steps of .ci/run and their record. Each line of the file $record is RESULT COMMIT SECONDS COMMAND.
+# The steps of .ci/run and their record. Each line of the file $record is RESULT COMMIT SECONDS CPU-SECONDS COMMAND.
 
 # begin FILE continues the run that FILE records. If that run was complete and green, a new one begins.
 # A run keeps its seed in FILE.seed, because a failed test must not pass by getting another one.
@@ -16,9 +16,9 @@ begin() {
 
 # latest prints the last record of a command.
 latest() {
-  local result commit seconds command last=
-  while read -r result commit seconds command; do
-    [[ $command != "$1" ]] || last=$(printf '%-7s %-15s %5d s  %s' "$result" "$commit" "$seconds" "$command")
+  local result commit seconds cpu command last=
+  while read -r result commit seconds cpu command; do
+    [[ $command != "$1" ]] || last=$(printf '%-7s %-15s %5d s %5d s  %s' "$result" "$commit" "$seconds" "$cpu" "$command")
   done <"$record"
   echo "${last:-MISSING $1}"
 }
@@ -32,10 +32,13 @@ version() {
 
 hasPassed() { [[ $1 == passed* || $1 == FLAKY* ]]; }
 
+# measure FILE COMMAND… runs a command, and writes its CPU time to FILE.
+measure() { bin/cputime "$@"; }
+
 # step runs a command unless it has passed on the same code. A failed step does not hide the later ones. A step that
 # passes after it has failed on the same code is recorded as FLAKY.
 step() {
-  local began=$SECONDS result=passed commit lastResult lastCommit
+  local began=$SECONDS result=passed commit lastResult lastCommit cpu=$record.cpu.$BASHPID
   echo "$*" >>"$record.steps"
   commit=$(version)
   read -r lastResult lastCommit _ <<<"$(latest "$*")"
@@ -45,8 +48,11 @@ step() {
   fi
   [[ $lastResult != FAILED || $lastCommit != "$commit" ]] || result=FLAKY
   echo "=== $*"
-  "$@" || result=FAILED
-  echo "$result $commit $((SECONDS - began)) $*" >>"$record"
+  echo 0 >"$cpu"
+  measure "$cpu" "$@" || result=FAILED
+  echo "$result $commit $((SECONDS - began)) $(<"$cpu") $*" >>"$record"
+  echo "=== $*: $result in $((SECONDS - began)) s, with $(<"$cpu") s of CPU time"
+  rm "$cpu"
 }
 
 stepAsRoot() {
@@ -55,13 +61,15 @@ stepAsRoot() {
 
 # end prints the table of the steps, and fails unless all have passed.
 end() {
-  local command line status=0
-  echo "result  commit             took  step"
+  local command line cpu sum=0 status=0
+  echo "result  commit             took     CPU  step"
   while read -r command; do
     line=$(latest "$command")
     echo "$line"
     hasPassed "$line" || status=1
+    read -r _ _ _ _ cpu _ <<<"$line"
+    [[ $line == MISSING* ]] || sum=$((sum + cpu))
   done <"$record.steps"
-  echo "in all: $((SECONDS / 60)) min $((SECONDS % 60)) s"
+  echo "in all: $((SECONDS / 60)) min $((SECONDS % 60)) s, and $((sum / 60)) min $((sum % 60)) s of CPU time"
   [[ $status == 0 ]] && touch "$record.complete"
 }

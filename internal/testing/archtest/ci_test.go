@@ -13,6 +13,7 @@ import (
 func TestFullRunContinuesWhereItStopped(t *testing.T) {
 	const script = `set -euo pipefail; . ../../../.ci/steps.sh; begin "$1"; fails=$2 dies=$3 code=$4
 		version() { echo "${code:-first}"; }
+		measure() { echo 25 >"$1"; "${@:2}"; }
 		echo "$seed"
 		work() { echo "<$1>"; [[ $1 != "$dies" ]] || kill -9 $$; [[ $1 != "$fails" ]]; }
 		for name in a b c; do step work $name; done; end`
@@ -32,10 +33,13 @@ func TestFullRunContinuesWhereItStopped(t *testing.T) {
 	} {
 		out, err := exec.Command("bash", "-c", script, "bash", record, run.fails, run.dies, run.code).CombinedOutput()
 		ran := strings.Join(regexp.MustCompile(`<.>`).FindAllString(string(out), -1), "")
-		rows := regexp.MustCompile(`(?m)^passed +\S+ +\d+ s  work`).FindAll(out, -1)
+		rows := regexp.MustCompile(`(?m)^passed +\S+ +\d+ s +25 s  work`).FindAll(out, -1)
 		rightRows := len(rows) == run.passed && strings.Count(string(out), "\nFLAKY ") == run.flaky
 		if ran != run.runs || !rightRows || (err == nil) != (run.passed+run.flaky == 3) {
 			t.Fatalf("%+v: %v\n%s", run, err, out)
+		}
+		if run.dies == "" && !strings.Contains(string(out), "and 1 min 15 s of CPU time") {
+			t.Errorf("%+v: the sum of the CPU times is wrong:\n%s", run, out)
 		}
 		seeds = append(seeds, strings.Fields(string(out))[0])
 	}
