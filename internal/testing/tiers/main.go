@@ -2,8 +2,10 @@
 //
 //	tiers long|slow|long-containers|slow-containers|containerd2|raced …
 //	tiers draw COUNT SEED
+//	tiers skip TURN
 //
-// draw selects some of the quick and long tests that publish a port, for a run over IPVS.
+// draw selects some of the quick and long tests that publish a port, for a run over IPVS. skip selects the tests that a
+// turn of CI leaves out, for `go test -skip`.
 package main
 
 import (
@@ -28,14 +30,21 @@ func run(tiers []string) error {
 		return err
 	}
 	var names []string
-	if len(tiers) == 3 && tiers[0] == "draw" {
+	switch {
+	case len(tiers) == 3 && tiers[0] == "draw":
 		count, countErr := strconv.ParseUint(tiers[1], 10, 16)
 		seed, seedErr := strconv.ParseUint(tiers[2], 10, 64)
 		if err := errors.Join(countErr, seedErr); err != nil {
 			return err
 		}
 		names = draw(tests, int(count), seed)
-	} else {
+	case len(tiers) == 2 && tiers[0] == "skip":
+		turn, err := strconv.Atoi(tiers[1])
+		if err != nil || turn < 1 || turn > turns {
+			return fmt.Errorf("turn %q: expected 1 to %d", tiers[1], turns)
+		}
+		names = skippedIn(turn, tests)
+	default:
 		for _, t := range tests {
 			if slices.ContainsFunc(tiers, func(name string) bool { return t.in(tier(name)) }) {
 				names = append(names, t.name)

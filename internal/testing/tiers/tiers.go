@@ -48,6 +48,8 @@ type test struct {
 	again []tier
 	// publishes is set if its own source publishes a port.
 	publishes bool
+	// needsRelease is set if it runs an earlier release.
+	needsRelease bool
 }
 
 var publishesPort = regexp.MustCompile(`[ "]-p[ "]|--publish|ports:|createWeb|createWhoami`)
@@ -61,6 +63,28 @@ func draw(tests []test, count int, seed uint64) (names []string) {
 	}
 	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	return names[:min(count, len(names))]
+}
+
+const (
+	turns       = 4 // as in .ci/run
+	releaseTurn = 1 // in the other turns, .ci/e2e builds no release
+)
+
+// skippedIn returns the names of the tests that a turn leaves out. The tests of each tier are dealt out in the order
+// of their files, so each turn gets a share of each subject.
+func skippedIn(turn int, tests []test) (names []string) {
+	dealt := map[tier]int{}
+	for _, t := range tests {
+		own := releaseTurn
+		if !t.needsRelease {
+			own = dealt[t.tier]%turns + 1
+			dealt[t.tier]++
+		}
+		if own != turn {
+			names = append(names, t.name)
+		}
+	}
+	return names
 }
 
 func (t test) in(which tier) bool { return t.tier == which || slices.Contains(t.again, which) }
@@ -111,10 +135,13 @@ func classify(f *ast.FuncDecl) (test, error) {
 		switch {
 		case called == "testing.Short" || called == "testenv.Quick":
 			return t, fmt.Errorf("no target runs what %s leaves out: call long, slow or alsoSlow", called)
-		case markers[called] == "" && repeaters[called] == "":
+		case markers[called] == "" && repeaters[called] == "" && called != "releasedProgram":
 			continue
 		case !strings.HasPrefix(t.name, "Test"):
 			return t, fmt.Errorf("no target runs the callers of this helper: call %s in each test", called)
+		case called == "releasedProgram":
+			t.needsRelease = true
+			continue
 		case repeaters[called] != "":
 			t.again = append(t.again, repeaters[called])
 			continue

@@ -19,16 +19,17 @@ func TestEveryTestOfALabHasATarget(t *testing.T) {
 
 func TestRead(t *testing.T) {
 	for source, want := range map[string]string{
-		"func TestA() {}":                                 "quick [] false}] <nil>",
-		"func TestA() { long(t) }":                        "long [] false}] <nil>",
-		"func TestA() { slow(t) }":                        "slow [] false}] <nil>",
-		"func TestA() { slowAlone(t, `why`) }":            "slow [] false}] <nil>",
-		"func TestA() { if alsoSlow() { } }":              "slow [] false}] <nil>",
-		"func TestA() { longContainers(t); alsoRaced() }": "[{TestA long-containers [raced] false}] <nil>",
+		"func TestA() {}":                                 "quick [] false false}] <nil>",
+		"func TestA() { long(t) }":                        "long [] false false}] <nil>",
+		"func TestA() { slow(t) }":                        "slow [] false false}] <nil>",
+		"func TestA() { slowAlone(t, `why`) }":            "slow [] false false}] <nil>",
+		"func TestA() { if alsoSlow() { } }":              "slow [] false false}] <nil>",
+		"func TestA() { longContainers(t); alsoRaced() }": "[{TestA long-containers [raced] false false}] <nil>",
 
 		"func TestA() { faults(t) }; func faults() { long(t) }": "faults: no target runs",
 		"func TestA() { if testing.Short() { t.Skip() } }":      "TestA: no target runs",
 		"func TestA() { if testenv.Quick() { t.Skip() } }":      "TestA: no target runs",
+		"func old() { releasedProgram(t, `X`) }":                "old: no target runs",
 		"func TestA() { long(t); slow(t) }":                     "once",
 	} {
 		got := fmt.Sprint(read(fstest.MapFS{"a_test.go": {Data: []byte("package a; " + source)}}))
@@ -58,5 +59,30 @@ func TestWithoutPorts() { c.sh("swarmnet ps") }`)}})
 	}
 	if len(drawn) != 3 {
 		t.Errorf("the seeds draw only %v", drawn)
+	}
+}
+
+func TestEachTestHasOneTurn(t *testing.T) {
+	tests, err := read(os.DirFS("../../../e2e"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	turnsOf := map[string][]int{}
+	for turn := 1; turn <= turns; turn++ {
+		skipped := skippedIn(turn, tests)
+		for _, test := range tests {
+			if !slices.Contains(skipped, test.name) {
+				turnsOf[test.name] = append(turnsOf[test.name], turn)
+			}
+		}
+	}
+	for _, test := range tests {
+		got := turnsOf[test.name]
+		switch {
+		case len(got) != 1:
+			t.Errorf("%s has the turns %v, want one", test.name, got)
+		case test.needsRelease && got[0] != releaseTurn:
+			t.Errorf("%s has turn %d, which builds no release", test.name, got[0])
+		}
 	}
 }
