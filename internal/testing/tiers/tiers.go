@@ -71,12 +71,16 @@ const (
 )
 
 // skippedIn returns the names of the tests that a turn leaves out. The tests of each tier are dealt out in the order
-// of their files, so each turn gets a share of each subject.
+// of their files, so each turn gets a share of each subject. The raced tests have no turn, because each run has them.
 func skippedIn(turn int, tests []test) (names []string) {
 	dealt := map[tier]int{}
 	for _, t := range tests {
-		own := releaseTurn
-		if !t.needsRelease {
+		var own int
+		switch {
+		case t.in(raced):
+		case t.needsRelease:
+			own = releaseTurn
+		default:
 			own = dealt[t.tier]%turns + 1
 			dealt[t.tier]++
 		}

@@ -62,7 +62,7 @@ func TestWithoutPorts() { c.sh("swarmnet ps") }`)}})
 	}
 }
 
-func TestEachTestHasOneTurn(t *testing.T) {
+func TestEachTestIsRacedOrHasOneTurn(t *testing.T) {
 	tests, err := read(os.DirFS("../../../e2e"))
 	if err != nil {
 		t.Fatal(err)
@@ -79,6 +79,10 @@ func TestEachTestHasOneTurn(t *testing.T) {
 	for _, test := range tests {
 		got := turnsOf[test.name]
 		switch {
+		case test.in(raced):
+			if len(got) != 0 {
+				t.Errorf("%s runs raced, and again in the turns %v", test.name, got)
+			}
 		case len(got) != 1:
 			t.Errorf("%s has the turns %v, want one", test.name, got)
 		case test.needsRelease && got[0] != releaseTurn:
