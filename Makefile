@@ -51,8 +51,8 @@ test-unit: ## the quick tests that need no namespaces
 	.ci/test unit
 test-kernel: ## the quick tests of kernel code; SUITE=large-path
 	.ci/test kernel $(SUITE)
-test-simulation: ## the first and the known seeds of the simulated cluster
-	.ci/test simulation
+test-simulation: ## the first and the known seeds of the simulated cluster; SUITE=new
+	.ci/test simulation $(SUITE)
 test-seeds: ## the unit tests and simulations at their full size, with new seeds
 	.ci/test seeds
 test-race: ## quick unit tests with the race detector; SUITE=full
