@@ -33,6 +33,7 @@ build: ## build bin/swarmnet
 help: ## list the targets
 	@awk -F':.* ## ' '/^[a-z].* ## / { printf "%-20s %s\n", $$1, $$2 }' Makefile
 	@printf '\nSUITE=NAME chooses a variant, RUN=REGEXP some tests, and SEED=N repeats seeds: see e2e/README.md.\n'
+	@printf 'TURN=1 to 4 chooses the turn of .ci/run, or its share of make e2e.\n'
 
 demo: build ## show a cluster of three nodes on this machine
 	bin/swarmnet lab demo
@@ -64,16 +65,16 @@ test-deploy: ## the files in deploy/; SUITE=full adds reproducible releases, go 
 
 # Tests of whole clusters
 
-e2e: build ## clusters in labs; SUITE=long, slow, long-containers, slow-containers, …
+e2e: build ## clusters in labs; SUITE=raced, long, slow, long-containers, slow-containers, …
 	.ci/e2e $(SUITE)
-e2e-vm: build ## Debian's kernels in QEMU; SUITE=datapath, clusters, arm64, …
+e2e-vm: build ## Debian's kernels in QEMU; SUITE=load, datapath, clusters, arm64, …
 	.ci/e2e-vm $(SUITE)
 e2e-hosts: build ## install, upgrade, reboot and purge on machines with systemd; SUITE=year, kind, vagrant, …
 	.ci/e2e-hosts $(SUITE)
 
 # Longer runs
 
-test-full: ## for a release: the slow steps that find faults
+test-full: ## for a release: all turns of .ci/run, and the slow steps that find faults
 	.ci/run full
 test-platforms: ## other kernels, architectures and engines, packaging and Vagrant
 	.ci/run platforms
