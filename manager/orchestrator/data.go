@@ -55,8 +55,8 @@ func (s *servicePlanner) followWriters(tasks []*model.Task) {
 			continue
 		}
 		if _, known := mustMove[t.Node]; !known {
-			from, left := finder.LeftByWriter(t)
-			mustMove[t.Node] = left && s.hasPassed(from)
+			since, left := finder.LeftByWriter(t)
+			mustMove[t.Node] = left && s.hasElapsed(since, volumeplacement.SettleTime)
 		}
 		if mustMove[t.Node] {
 			move.Tasks = append(move.Tasks, t.ID)

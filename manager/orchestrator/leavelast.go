@@ -45,7 +45,7 @@ func (s *servicePlanner) areTasksMovingOff(n *model.Node) bool {
 		}
 		moving = moving || s.movesAway(t, slotTasks)
 	}
-	return moving && !s.hasPassed(lastProgress.Add(leaveLastTimeout))
+	return moving && !s.hasElapsed(lastProgress, leaveLastTimeout)
 }
 
 // toldToStopAt returns the time at which a task left the load balancers. It is meaningful only for a task that was told

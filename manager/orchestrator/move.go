@@ -125,7 +125,7 @@ func (s *servicePlanner) moveTask(sl *slot, t *model.Task) bool {
 // seekReachableNode reports whether the successor of a stranded task would get a node that is not cut off. It looks
 // only once in each plan of the service, and afterwards returns false, because each move changes the answer.
 func (s *servicePlanner) seekReachableNode(t *model.Task) bool {
-	settled := func(n *model.Node) bool { return s.hasPassed(n.Meta.UpdatedAt.Add(settleTime)) }
+	settled := func(n *model.Node) bool { return s.hasElapsed(n.Meta.UpdatedAt, settleTime) }
 	if s.mustDeferNodeSearch || !settled(s.node(t.Node)) {
 		return false
 	}

@@ -80,6 +80,13 @@ func (p *planner) hasPassed(t time.Time) bool {
 	return false
 }
 
+// hasElapsed reports whether d has passed since a time in an object's Meta. A step of the clock does not shift those, so
+// one that lies ahead is from before the clock was set back. Its wait is over, or it would last as long as the step.
+func (p *planner) hasElapsed(since time.Time, d time.Duration) bool {
+	const skew = time.Second // between the clocks of two leaders
+	return since.After(p.now.Add(skew)) || p.hasPassed(since.Add(d))
+}
+
 // planAgainAt sets a timer, so that the service is evaluated again at t, unless that has passed.
 func (p *planner) planAgainAt(t time.Time) {
 	if t.After(p.now) {

@@ -20,13 +20,13 @@ const (
 // stack service by service, and a later one may share them.
 func (s *servicePlanner) awaitsRestOfStack() bool {
 	// The API sets AwaitsCompanions if a service has new volumes, and its client may send more services.
-	if !s.AwaitsCompanions || s.hasPassed(s.Meta.CreatedAt.Add(stackWaitLimit)) {
+	if !s.AwaitsCompanions || s.hasElapsed(s.Meta.CreatedAt, stackWaitLimit) {
 		return false
 	}
 	s.planAgainOn(agenda.Services)
 	for o := range s.view.Services() {
 		sameStack := o.Spec.Labels[labelStack] == s.Spec.Labels[labelStack]
-		if sameStack && !s.hasPassed(o.Meta.CreatedAt.Add(stackQuietTime)) {
+		if sameStack && !s.hasElapsed(o.Meta.CreatedAt, stackQuietTime) {
 			return true
 		}
 	}

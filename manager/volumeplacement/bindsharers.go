@@ -235,12 +235,12 @@ func (f Finder) FolderSharers(t *model.Task) (tasks []*model.Task) {
 	return tasks
 }
 
-// settleTime is the time in which a user may edit a file on one node after the other, before its readers move.
-const settleTime = 30 * time.Second
+// SettleTime is the time in which a user may edit a file on one node after the other, before its readers move.
+const SettleTime = 30 * time.Second
 
 // LeftByWriter reports whether a running task reads a folder whose writer has started on another node, with other files.
-// It must follow from the returned time on.
-func (f Finder) LeftByWriter(t *model.Task) (from time.Time, left bool) {
+// It must follow when SettleTime has passed since the returned time.
+func (f Finder) LeftByWriter(t *model.Task) (since time.Time, left bool) {
 	vt := f.volumeTaskOf(t)
 	hasWriters := func(m model.Mount) bool { return m.ReadOnly && vt.writersOf(m) != nil }
 	if !slices.ContainsFunc(binds.Watched(t.Spec), hasWriters) {
@@ -264,7 +264,7 @@ func (f Finder) LeftByWriter(t *model.Task) (from time.Time, left bool) {
 			if f.bindSource(a.Path, t.Node).LeftFor != "" {
 				return time.Time{}, true
 			}
-			return a.Meta.UpdatedAt.Add(settleTime), true
+			return a.Meta.UpdatedAt, true
 		}
 	}
 	return time.Time{}, false
