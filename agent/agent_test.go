@@ -128,6 +128,24 @@ func TestRebootIsReported(t *testing.T) {
 	}
 }
 
+// A backup may be from the moment when a task was starting.
+func TestRestoredManagersHearThatATaskRuns(t *testing.T) {
+	h, b := newHost(), newBoss(t)
+	startAgent(t, h, t.TempDir(), b.addr)
+	backup := func(epoch uint64) model.AssignmentSet {
+		set := assignments(epoch, want("t1", model.DesireRunning, model.TaskAssigned))
+		set.Cluster.Epoch = epoch
+		return set
+	}
+	b.sets <- backup(1)
+	testwait.Until(t, "the task runs", func() bool { return b.last("t1").State == model.TaskRunning })
+	b.mu.Lock()
+	clear(b.told)
+	b.mu.Unlock()
+	b.sets <- backup(2)
+	testwait.Until(t, "that is reported again", func() bool { return b.last("t1").State == model.TaskRunning })
+}
+
 func TestSandboxThatCannotBeMade(t *testing.T) {
 	h, b := newHost(), newBoss(t)
 	h.broken = errors.New("no buffer space available")

@@ -29,7 +29,7 @@ func (a *Agent) assignTasks(ctx context.Context, wg *sync.WaitGroup, set model.A
 		// t.Lookup lists the task's networks. The sandbox refuses connections to addresses that have recently left them.
 		t.Gone = a.planning.departures.On(t.Lookup)
 		next := runner.Assignment{
-			Task: t, Revision: want.Revision, Env: taskEnv(set, t.Task),
+			Task: t, Revision: want.Revision, ClusterEpoch: set.Cluster.Epoch, Env: taskEnv(set, t.Task),
 			Fabric:  vnis != nil && hasAllNetworks(*vnis, t.Sandbox), // whether the bridges of its networks exist
 			Secrets: set.Secrets, Self: set.Nodes[set.Self],
 		}

@@ -64,6 +64,7 @@ type runner struct {
 	rows         map[model.EndpointID]gossipRow // published gossip rows
 	resolver     resolverLink
 	reported     model.TaskStatus
+	reportedIn   uint64             // the cluster's epoch at that report
 	localBinds   *bool              // see hasLocalBinds; nil until it is known
 	released     bool               // release has removed the task's network
 	cancelChecks context.CancelFunc // stops the health checks; nil: there are none
@@ -103,8 +104,9 @@ func (r *runner) update(a Assignment, recheck bool) {
 	// A step may be waiting for missing secrets, or downloading with the old login. A new env or node needs no step.
 	changed = changed || r.secrets.Missing != taskSecrets.Missing || r.secrets.Login != taskSecrets.Login
 	changed = changed || r.holdReason != a.Hold || (r.blockedErr == nil) != (a.Blocked == nil)
+	changed = changed || r.clusterEpoch != a.ClusterEpoch
 	r.blockedErr, r.resumed, r.holdReason = a.Blocked, a.Resumed, a.Hold
-	r.secrets, r.node = taskSecrets, a.Self
+	r.secrets, r.node, r.clusterEpoch = taskSecrets, a.Self, a.ClusterEpoch
 	if sandboxChanged {
 		r.sandboxApplied = nil
 	}

@@ -51,8 +51,9 @@ func New(cfg Config) *Runners {
 // Assignment is the desired state of a task.
 type Assignment struct {
 	desired.Task
-	Revision uint64   // of the assignment set
-	Env      []string // environment of the workload
+	Revision     uint64   // of the assignment set
+	ClusterEpoch uint64   // of that set
+	Env          []string // environment of the workload
 	// Fabric is set if the task's networks exist in the fabric, the namespace with the node's bridges and VXLAN
 	// devices.
 	Fabric bool

@@ -29,6 +29,7 @@ type snapshot struct {
 	hasWant       bool   // want has been set
 	dropped       bool   // the task must be removed
 	stateRevision uint64 // of the last change of want.Desired or want.Status.State; a stop waits until that is applied
+	clusterEpoch  uint64
 	netVersion    uint64 // counts the changes of the desired network
 	env           []string
 	secrets       secrets.Given // the task's secrets and registry login
@@ -78,6 +79,10 @@ func (r *runner) decideAndApply(ctx context.Context) error {
 	case s.holdReason != "":
 		r.publishEndpoints(s.want, gossip.EndpointDraining) // other nodes would assume that it still runs
 		return nil
+	}
+
+	if r.reportedIn != s.clusterEpoch { // a restored backup may lack the earlier reports
+		r.reported, r.reportedIn = model.TaskStatus{}, s.clusterEpoch
 	}
 
 	// Observe.
