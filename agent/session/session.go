@@ -111,6 +111,7 @@ type Session struct {
 	volumes      inventory.Outbox
 	binds        bindOutbox
 	applied      uint64 // last revision that has been applied
+	hasStreamSet bool   // the manager of this stream has sent a set
 	resync       bool   // request a complete set
 	ports        []model.DegradedPort
 	failing      []model.PartFailure

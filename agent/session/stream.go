@@ -136,7 +136,7 @@ func (s *Session) begin(addr string, w *pb.Welcome, end context.CancelCauseFunc)
 	s.mu.Lock()
 	s.manager, s.epoch, s.endStream = addr, epoch, end
 	s.beatPeriod = w.GetManagerHeartbeatPeriod().AsDuration()
-	s.overdue = 0
+	s.overdue, s.hasStreamSet = 0, false
 	s.outbox.NewStream()
 	s.volumes.NewStream()
 	s.binds.newStream()
@@ -222,7 +222,7 @@ func (s *Session) due(acknowledged *uint64) []*pb.AgentMessage {
 		out = append(out, &pb.AgentMessage{Message: &pb.AgentMessage_Answer{Answer: a}})
 	}
 	s.answers = nil
-	if s.applied > *acknowledged {
+	if s.hasStreamSet && s.applied > *acknowledged {
 		*acknowledged = s.applied
 		out = append(out, &pb.AgentMessage{Message: &pb.AgentMessage_Applied{Applied: &pb.Applied{Revision: s.applied}}})
 	}
@@ -282,9 +282,22 @@ func (s *Session) receiveAll(st client, save chan<- struct{}, ask func(*pb.Quest
 			m = nil // it starts from a set of a manager that lagged behind
 		}
 		taken = s.accept(set, m)
+		s.noteStreamSet()
 		if taken {
 			wake.Up(save)
 		}
+	}
+}
+
+// noteStreamSet lets the stream acknowledge revisions. Before its first set, they may be those of an earlier epoch of the
+// cluster, which can be higher: a backup may be restored twice.
+func (s *Session) noteStreamSet() {
+	s.mu.Lock()
+	isFirst := !s.hasStreamSet
+	s.hasStreamSet = true
+	s.mu.Unlock()
+	if isFirst {
+		wake.Up(s.send)
 	}
 }
 
