@@ -34,6 +34,16 @@ const (
 // command that the state rejects gives a result, not an error. If an earlier attempt of the caller's request has made
 // its change, Propose only returns the results of that: see package repeats.
 func (m *Manager) Propose(ctx context.Context, actor string, cmds ...state.Command) ([]state.Result, error) {
+	return m.proposeAs(ctx, caller{actor: actor, origin: m.origin(ctx)}, cmds)
+}
+
+// ProposeReports is Propose for the reports of a session.
+func (m *Manager) ProposeReports(ctx context.Context, actor string, session state.Session, cmds ...state.Command,
+) ([]state.Result, error) {
+	return m.proposeAs(ctx, caller{actor: actor, session: session}, cmds)
+}
+
+func (m *Manager) proposeAs(ctx context.Context, by caller, cmds []state.Command) ([]state.Result, error) {
 	node := m.node.Load()
 	if node == nil {
 		return nil, errStarting
@@ -43,7 +53,6 @@ func (m *Manager) Propose(ctx context.Context, actor string, cmds ...state.Comma
 			return nil, err
 		}
 	}
-	by := caller{actor, m.origin(ctx)}
 	return repeats.Propose(ctx, m.View(), func(id *[16]byte) ([]state.Result, error) {
 		if id == nil && len(cmds) == 1 {
 			return m.proposeShared(ctx, node, by, cmds[0])
@@ -61,8 +70,9 @@ func (m *Manager) ServeOnce(ctx context.Context, req any, info *grpc.UnaryServer
 
 // caller is the source of a log entry.
 type caller struct {
-	actor  string
-	origin state.Origin
+	actor   string
+	origin  state.Origin
+	session state.Session
 }
 
 // origin describes the call with this context. Members need no description, because the state has their addresses.
@@ -101,6 +111,7 @@ func (m *Manager) proposeAll(ctx context.Context, node *raftnode.Node, by caller
 // the caller and the feature level. Errors carry gRPC codes.
 func (m *Manager) encodeEntry(by caller, b state.Batch) (data []byte, n int, err error) {
 	b.At, b.Actor, b.Origin, b.Level = time.Now(), by.actor, by.origin, m.writtenLevel()
+	b.Session = by.session
 	data, n, err = state.EncodeSome(b, entrySize)
 	switch {
 	case errors.Is(err, state.ErrLevel):

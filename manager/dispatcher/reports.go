@@ -20,7 +20,7 @@ import (
 // reportQueue collects a node's reports about its tasks and ports, and proposes them in batches.
 type reportQueue struct {
 	backend        Backend
-	node           model.NodeID
+	node, manager  model.NodeID
 	epoch          uint64
 	committedCount chan uint64 // number of messages whose reports are committed; holds only the newest number
 	// Each session starts with reports that the state may have already, and these are skipped. Once a report was
@@ -35,9 +35,10 @@ type reportQueue struct {
 	wake           chan struct{}
 }
 
-func newReportQueue(b Backend, node model.NodeID, epoch uint64) *reportQueue {
+func newReportQueue(b Backend, node, manager model.NodeID, epoch uint64) *reportQueue {
 	return &reportQueue{
-		backend: b, node: node, epoch: epoch, committedCount: make(chan uint64, 1), wake: make(chan struct{}, 1),
+		backend: b, node: node, manager: manager, epoch: epoch,
+		committedCount: make(chan uint64, 1), wake: make(chan struct{}, 1),
 		volumeFeed: VolumeFeed{Node: node, Epoch: epoch}, bindFeed: BindFeed{Node: node, Epoch: epoch},
 	}
 }
@@ -161,6 +162,9 @@ func (r *reportQueue) run(ctx context.Context) error {
 		batch, count := r.take()
 		for len(batch) > 0 {
 			batch = batch[r.propose(ctx, batch):]
+			if r.backend.View().IsSuperseded(r.session()) { // they may have been refused, so the agent must repeat them
+				return errSuperseded
+			}
 			if len(batch) == 0 {
 				break
 			}
@@ -176,12 +180,14 @@ func (r *reportQueue) run(ctx context.Context) error {
 	}
 }
 
+func (r *reportQueue) session() state.Session { return state.Session{Node: r.node, Manager: r.manager} }
+
 // propose returns the number of committed reports. It includes reports that the state has rejected, for example because
 // of an unknown task, since a retry would not help.
 func (r *reportQueue) propose(ctx context.Context, batch []state.Command) int {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	results, _ := r.backend.Propose(ctx, nodeActor(r.node), batch...) // run repeats the rest
+	results, _ := r.backend.ProposeReports(ctx, nodeActor(r.node), r.session(), batch...) // run repeats the rest
 	return len(results)
 }
 

@@ -19,7 +19,9 @@ type shaky struct {
 	got []string
 }
 
-func (b *shaky) Propose(_ context.Context, _ string, cmds ...state.Command) ([]state.Result, error) {
+func (*shaky) View() *state.State { return state.New() }
+
+func (b *shaky) ProposeReports(_ context.Context, _ string, _ state.Session, cmds ...state.Command) ([]state.Result, error) {
 	n := min(len(cmds), 3)
 	for _, c := range cmds[:n] {
 		b.got = append(b.got, string(c.(state.UpdateTaskStatus).Task))
@@ -32,7 +34,7 @@ func (b *shaky) Propose(_ context.Context, _ string, cmds ...state.Command) ([]s
 func TestReportsGoOnWhereTheyStopped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := &shaky{}
-		r := newReportQueue(b, "n1", 1)
+		r := newReportQueue(b, "n1", "m1", 1)
 		m, want := &pb.TaskStatuses{}, []string{}
 		for i := range 10 {
 			want = append(want, fmt.Sprint("t", i))

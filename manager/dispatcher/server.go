@@ -37,6 +37,8 @@ type Backend interface {
 	// Propose waits until this manager has applied the commands, and returns one result for each. If it returns an
 	// error, the results belong to the first commands of the list, which are certainly committed.
 	Propose(ctx context.Context, actor string, cmds ...state.Command) ([]state.Result, error)
+	// ProposeReports is Propose for commands that are refused if their session is superseded.
+	ProposeReports(ctx context.Context, actor string, session state.Session, cmds ...state.Command) ([]state.Result, error)
 	// Linearize waits until View contains every change that any manager had acknowledged before the call.
 	Linearize(ctx context.Context) error
 }

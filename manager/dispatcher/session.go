@@ -67,7 +67,7 @@ func (ss *session) open(ctx context.Context, desc model.NodeDescription, hello *
 	// nodes, minRoundTrip is 0.
 	ss.managerHeartbeatPeriod = ss.heartbeatPeriod() + ss.conn.minRoundTrip
 	ss.feed = Feed{Manager: ss.server.cfg.Self, Node: ss.node, Epoch: epoch, Steps: &ss.server.rounds.steps}
-	ss.reports = newReportQueue(ss.server.cfg.Backend, ss.node, epoch)
+	ss.reports = newReportQueue(ss.server.cfg.Backend, ss.node, ss.feed.Manager, epoch)
 	return ss.transmit(&pb.ManagerMessage{Message: &pb.ManagerMessage_Welcome{
 		Welcome: &pb.Welcome{
 			Epoch: epoch, HeartbeatPeriod: durationpb.New(ss.heartbeatPeriod()),

@@ -29,7 +29,7 @@ func TestBusySessionDoesNotCallItsAgentSilent(t *testing.T) {
 		ss := &session{
 			server: New(Config{Backend: fixedState{s: newWorld(t, "n1").s}}), stream: slowStream{},
 			inbox: &inbox{msgs: make(chan *pb.AgentMessage)}, feed: Feed{Manager: node, Node: node, Epoch: 1},
-			reports: newReportQueue(nil, node, 1),
+			reports: newReportQueue(nil, node, "", 1),
 		}
 		ended := make(chan error)
 		go func() { ended <- ss.serve(t.Context()) }()
@@ -59,7 +59,7 @@ func TestOnlyAManagerThatRunsLateWaitsLongerForHeartbeats(t *testing.T) {
 			node := id[model.NodeID]("n1")
 			ss := &session{
 				server: New(Config{Backend: fixedState{s: newWorld(t, "n1").s}}), stream: quickStream{},
-				inbox: &inbox{}, feed: Feed{Manager: node, Node: node, Epoch: 1}, reports: newReportQueue(nil, node, 1),
+				inbox: &inbox{}, feed: Feed{Manager: node, Node: node, Epoch: 1}, reports: newReportQueue(nil, node, "", 1),
 			}
 			if grace > 0 {
 				defer lag.Start().Stop()

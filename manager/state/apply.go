@@ -26,6 +26,8 @@ type Batch struct {
 	// Plan is set if the commands belong to a plan of the leader. They then apply together, or not at all: see plan.go.
 	// It is not encoded below model.PlanLevel.
 	Plan *PlanBasis
+	// Session is set if the commands are its reports. It is not encoded below model.PlanLevel either.
+	Session Session
 }
 
 // ApplyBatch applies a log entry. If the State remembers that the entry was applied before, ApplyBatch returns s itself
@@ -67,9 +69,12 @@ func (es *Entries) Apply(b Batch, entryID [16]byte) ([]Result, []Change, error) 
 	x.m = Meta{At: b.At, Actor: b.Actor, Origin: b.Origin, ID: entryID}
 	revisionBefore := x.s.revision
 	var results []Result
-	if b.Plan != nil {
+	switch {
+	case b.Plan != nil:
 		results = es.applyPlan(b.Commands, b.Plan) // replaces es.x
-	} else {
+	case x.s.IsSuperseded(b.Session):
+		results = x.refuseReports(len(b.Commands))
+	default:
 		results = es.applyEach(b.Commands)
 	}
 	es.x.recordResults(entryID, encodeResults(revisionBefore, results))

@@ -38,7 +38,9 @@ type Batch struct {
 	// Nanoseconds by which the clock of `at` has jumped since the previous entry.
 	ClockStep int64 `protobuf:"zigzag64,5,opt,name=clock_step,json=clockStep,proto3" json:"clock_step,omitempty"`
 	// Set if the commands belong to a plan of the leader. They then apply together, or not at all.
-	Plan          *PlanBasis `protobuf:"bytes,6,opt,name=plan,proto3" json:"plan,omitempty"`
+	Plan *PlanBasis `protobuf:"bytes,6,opt,name=plan,proto3" json:"plan,omitempty"`
+	// Set if the commands are the reports of a session. They are refused if the node has one with another manager by now.
+	Session       *ReportingSession `protobuf:"bytes,7,opt,name=session,proto3" json:"session,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -115,6 +117,66 @@ func (x *Batch) GetPlan() *PlanBasis {
 	return nil
 }
 
+func (x *Batch) GetSession() *ReportingSession {
+	if x != nil {
+		return x.Session
+	}
+	return nil
+}
+
+// ReportingSession is the session of a node with a manager.
+type ReportingSession struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Node          string                 `protobuf:"bytes,1,opt,name=node,proto3" json:"node,omitempty"`
+	Manager       string                 `protobuf:"bytes,2,opt,name=manager,proto3" json:"manager,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReportingSession) Reset() {
+	*x = ReportingSession{}
+	mi := &file_swarmnet_v1_command_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReportingSession) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReportingSession) ProtoMessage() {}
+
+func (x *ReportingSession) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_command_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReportingSession.ProtoReflect.Descriptor instead.
+func (*ReportingSession) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ReportingSession) GetNode() string {
+	if x != nil {
+		return x.Node
+	}
+	return ""
+}
+
+func (x *ReportingSession) GetManager() string {
+	if x != nil {
+		return x.Manager
+	}
+	return ""
+}
+
 // PlanBasis names the changes that a plan has taken into account.
 type PlanBasis struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
@@ -128,7 +190,7 @@ type PlanBasis struct {
 
 func (x *PlanBasis) Reset() {
 	*x = PlanBasis{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -140,7 +202,7 @@ func (x *PlanBasis) String() string {
 func (*PlanBasis) ProtoMessage() {}
 
 func (x *PlanBasis) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[1]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -153,7 +215,7 @@ func (x *PlanBasis) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlanBasis.ProtoReflect.Descriptor instead.
 func (*PlanBasis) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{1}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *PlanBasis) GetRevision() uint64 {
@@ -181,7 +243,7 @@ type RevisionRange struct {
 
 func (x *RevisionRange) Reset() {
 	*x = RevisionRange{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -193,7 +255,7 @@ func (x *RevisionRange) String() string {
 func (*RevisionRange) ProtoMessage() {}
 
 func (x *RevisionRange) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[2]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -206,7 +268,7 @@ func (x *RevisionRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevisionRange.ProtoReflect.Descriptor instead.
 func (*RevisionRange) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{2}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RevisionRange) GetFirst() uint64 {
@@ -317,7 +379,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -329,7 +391,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[3]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -342,7 +404,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{3}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Command) GetCommand() isCommand_Command {
@@ -1604,7 +1666,7 @@ type UpdateCluster struct {
 
 func (x *UpdateCluster) Reset() {
 	*x = UpdateCluster{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1616,7 +1678,7 @@ func (x *UpdateCluster) String() string {
 func (*UpdateCluster) ProtoMessage() {}
 
 func (x *UpdateCluster) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[4]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1629,7 +1691,7 @@ func (x *UpdateCluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateCluster.ProtoReflect.Descriptor instead.
 func (*UpdateCluster) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{4}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *UpdateCluster) GetSpec() *ClusterSpec {
@@ -1655,7 +1717,7 @@ type SetTokens struct {
 
 func (x *SetTokens) Reset() {
 	*x = SetTokens{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1667,7 +1729,7 @@ func (x *SetTokens) String() string {
 func (*SetTokens) ProtoMessage() {}
 
 func (x *SetTokens) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[5]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1680,7 +1742,7 @@ func (x *SetTokens) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTokens.ProtoReflect.Descriptor instead.
 func (*SetTokens) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{5}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SetTokens) GetTokens() []*JoinToken {
@@ -1700,7 +1762,7 @@ type UseToken struct {
 
 func (x *UseToken) Reset() {
 	*x = UseToken{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1712,7 +1774,7 @@ func (x *UseToken) String() string {
 func (*UseToken) ProtoMessage() {}
 
 func (x *UseToken) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[6]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1725,7 +1787,7 @@ func (x *UseToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UseToken.ProtoReflect.Descriptor instead.
 func (*UseToken) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{6}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *UseToken) GetId() string {
@@ -1751,7 +1813,7 @@ type SetGossipKeys struct {
 
 func (x *SetGossipKeys) Reset() {
 	*x = SetGossipKeys{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1763,7 +1825,7 @@ func (x *SetGossipKeys) String() string {
 func (*SetGossipKeys) ProtoMessage() {}
 
 func (x *SetGossipKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[7]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1776,7 +1838,7 @@ func (x *SetGossipKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGossipKeys.ProtoReflect.Descriptor instead.
 func (*SetGossipKeys) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{7}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SetGossipKeys) GetKeys() []*GossipKey {
@@ -1798,7 +1860,7 @@ type UpdateNode struct {
 
 func (x *UpdateNode) Reset() {
 	*x = UpdateNode{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1810,7 +1872,7 @@ func (x *UpdateNode) String() string {
 func (*UpdateNode) ProtoMessage() {}
 
 func (x *UpdateNode) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[8]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1823,7 +1885,7 @@ func (x *UpdateNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNode.ProtoReflect.Descriptor instead.
 func (*UpdateNode) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{8}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *UpdateNode) GetId() string {
@@ -1857,7 +1919,7 @@ type SetNodeRole struct {
 
 func (x *SetNodeRole) Reset() {
 	*x = SetNodeRole{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1869,7 +1931,7 @@ func (x *SetNodeRole) String() string {
 func (*SetNodeRole) ProtoMessage() {}
 
 func (x *SetNodeRole) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[9]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1882,7 +1944,7 @@ func (x *SetNodeRole) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeRole.ProtoReflect.Descriptor instead.
 func (*SetNodeRole) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{9}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *SetNodeRole) GetId() string {
@@ -1911,7 +1973,7 @@ type SetNodeCert struct {
 
 func (x *SetNodeCert) Reset() {
 	*x = SetNodeCert{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1923,7 +1985,7 @@ func (x *SetNodeCert) String() string {
 func (*SetNodeCert) ProtoMessage() {}
 
 func (x *SetNodeCert) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[10]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1936,7 +1998,7 @@ func (x *SetNodeCert) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetNodeCert.ProtoReflect.Descriptor instead.
 func (*SetNodeCert) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{10}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *SetNodeCert) GetId() string {
@@ -1977,7 +2039,7 @@ type BeginRootRotation struct {
 
 func (x *BeginRootRotation) Reset() {
 	*x = BeginRootRotation{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1989,7 +2051,7 @@ func (x *BeginRootRotation) String() string {
 func (*BeginRootRotation) ProtoMessage() {}
 
 func (x *BeginRootRotation) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[11]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2002,7 +2064,7 @@ func (x *BeginRootRotation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginRootRotation.ProtoReflect.Descriptor instead.
 func (*BeginRootRotation) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{11}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BeginRootRotation) GetCa() *CertificateAuthority {
@@ -2029,7 +2091,7 @@ type SetRaftID struct {
 
 func (x *SetRaftID) Reset() {
 	*x = SetRaftID{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2041,7 +2103,7 @@ func (x *SetRaftID) String() string {
 func (*SetRaftID) ProtoMessage() {}
 
 func (x *SetRaftID) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[12]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2054,7 +2116,7 @@ func (x *SetRaftID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetRaftID.ProtoReflect.Descriptor instead.
 func (*SetRaftID) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{12}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *SetRaftID) GetNode() string {
@@ -2081,7 +2143,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2093,7 +2155,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[13]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2106,7 +2168,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{13}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -2140,7 +2202,7 @@ type OpenSession struct {
 
 func (x *OpenSession) Reset() {
 	*x = OpenSession{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2152,7 +2214,7 @@ func (x *OpenSession) String() string {
 func (*OpenSession) ProtoMessage() {}
 
 func (x *OpenSession) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[14]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2165,7 +2227,7 @@ func (x *OpenSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OpenSession.ProtoReflect.Descriptor instead.
 func (*OpenSession) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{14}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *OpenSession) GetNode() string {
@@ -2221,7 +2283,7 @@ type CloseSession struct {
 
 func (x *CloseSession) Reset() {
 	*x = CloseSession{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2233,7 +2295,7 @@ func (x *CloseSession) String() string {
 func (*CloseSession) ProtoMessage() {}
 
 func (x *CloseSession) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[15]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2246,7 +2308,7 @@ func (x *CloseSession) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CloseSession.ProtoReflect.Descriptor instead.
 func (*CloseSession) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{15}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *CloseSession) GetNode() string {
@@ -2284,7 +2346,7 @@ type ReportPorts struct {
 
 func (x *ReportPorts) Reset() {
 	*x = ReportPorts{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2296,7 +2358,7 @@ func (x *ReportPorts) String() string {
 func (*ReportPorts) ProtoMessage() {}
 
 func (x *ReportPorts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[16]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2309,7 +2371,7 @@ func (x *ReportPorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportPorts.ProtoReflect.Descriptor instead.
 func (*ReportPorts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{16}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ReportPorts) GetNode() string {
@@ -2364,7 +2426,7 @@ type MarkNodeDown struct {
 
 func (x *MarkNodeDown) Reset() {
 	*x = MarkNodeDown{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2376,7 +2438,7 @@ func (x *MarkNodeDown) String() string {
 func (*MarkNodeDown) ProtoMessage() {}
 
 func (x *MarkNodeDown) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[17]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2389,7 +2451,7 @@ func (x *MarkNodeDown) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MarkNodeDown.ProtoReflect.Descriptor instead.
 func (*MarkNodeDown) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{17}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MarkNodeDown) GetNode() string {
@@ -2417,7 +2479,7 @@ type AnnounceStop struct {
 
 func (x *AnnounceStop) Reset() {
 	*x = AnnounceStop{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2429,7 +2491,7 @@ func (x *AnnounceStop) String() string {
 func (*AnnounceStop) ProtoMessage() {}
 
 func (x *AnnounceStop) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[18]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2442,7 +2504,7 @@ func (x *AnnounceStop) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AnnounceStop.ProtoReflect.Descriptor instead.
 func (*AnnounceStop) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{18}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *AnnounceStop) GetNode() string {
@@ -2476,7 +2538,7 @@ type AllocateNodeIngress struct {
 
 func (x *AllocateNodeIngress) Reset() {
 	*x = AllocateNodeIngress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2488,7 +2550,7 @@ func (x *AllocateNodeIngress) String() string {
 func (*AllocateNodeIngress) ProtoMessage() {}
 
 func (x *AllocateNodeIngress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[19]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2501,7 +2563,7 @@ func (x *AllocateNodeIngress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateNodeIngress.ProtoReflect.Descriptor instead.
 func (*AllocateNodeIngress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{19}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *AllocateNodeIngress) GetNode() string {
@@ -2529,7 +2591,7 @@ type Acknowledge struct {
 
 func (x *Acknowledge) Reset() {
 	*x = Acknowledge{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2541,7 +2603,7 @@ func (x *Acknowledge) String() string {
 func (*Acknowledge) ProtoMessage() {}
 
 func (x *Acknowledge) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[20]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2554,7 +2616,7 @@ func (x *Acknowledge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Acknowledge.ProtoReflect.Descriptor instead.
 func (*Acknowledge) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{20}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Acknowledge) GetNode() string {
@@ -2589,7 +2651,7 @@ type AllocateNetwork struct {
 
 func (x *AllocateNetwork) Reset() {
 	*x = AllocateNetwork{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2601,7 +2663,7 @@ func (x *AllocateNetwork) String() string {
 func (*AllocateNetwork) ProtoMessage() {}
 
 func (x *AllocateNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[21]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2614,7 +2676,7 @@ func (x *AllocateNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateNetwork.ProtoReflect.Descriptor instead.
 func (*AllocateNetwork) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{21}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *AllocateNetwork) GetId() string {
@@ -2651,7 +2713,7 @@ type ChangeSubnets struct {
 
 func (x *ChangeSubnets) Reset() {
 	*x = ChangeSubnets{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2663,7 +2725,7 @@ func (x *ChangeSubnets) String() string {
 func (*ChangeSubnets) ProtoMessage() {}
 
 func (x *ChangeSubnets) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[22]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2676,7 +2738,7 @@ func (x *ChangeSubnets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeSubnets.ProtoReflect.Descriptor instead.
 func (*ChangeSubnets) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{22}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *ChangeSubnets) GetId() string {
@@ -2727,7 +2789,7 @@ type UpdateNetwork struct {
 
 func (x *UpdateNetwork) Reset() {
 	*x = UpdateNetwork{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2739,7 +2801,7 @@ func (x *UpdateNetwork) String() string {
 func (*UpdateNetwork) ProtoMessage() {}
 
 func (x *UpdateNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[23]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2752,7 +2814,7 @@ func (x *UpdateNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateNetwork.ProtoReflect.Descriptor instead.
 func (*UpdateNetwork) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{23}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *UpdateNetwork) GetId() string {
@@ -2804,7 +2866,7 @@ type AdvanceNetwork struct {
 
 func (x *AdvanceNetwork) Reset() {
 	*x = AdvanceNetwork{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2816,7 +2878,7 @@ func (x *AdvanceNetwork) String() string {
 func (*AdvanceNetwork) ProtoMessage() {}
 
 func (x *AdvanceNetwork) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[24]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2829,7 +2891,7 @@ func (x *AdvanceNetwork) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceNetwork.ProtoReflect.Descriptor instead.
 func (*AdvanceNetwork) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{24}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *AdvanceNetwork) GetId() string {
@@ -2885,7 +2947,7 @@ type ChangeEndpoint struct {
 
 func (x *ChangeEndpoint) Reset() {
 	*x = ChangeEndpoint{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2897,7 +2959,7 @@ func (x *ChangeEndpoint) String() string {
 func (*ChangeEndpoint) ProtoMessage() {}
 
 func (x *ChangeEndpoint) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[25]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2910,7 +2972,7 @@ func (x *ChangeEndpoint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeEndpoint.ProtoReflect.Descriptor instead.
 func (*ChangeEndpoint) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{25}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *ChangeEndpoint) GetId() string {
@@ -2945,7 +3007,7 @@ type FinishSubnets struct {
 
 func (x *FinishSubnets) Reset() {
 	*x = FinishSubnets{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2957,7 +3019,7 @@ func (x *FinishSubnets) String() string {
 func (*FinishSubnets) ProtoMessage() {}
 
 func (x *FinishSubnets) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[26]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2970,7 +3032,7 @@ func (x *FinishSubnets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FinishSubnets.ProtoReflect.Descriptor instead.
 func (*FinishSubnets) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{26}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *FinishSubnets) GetId() string {
@@ -3008,7 +3070,7 @@ type UpdateService struct {
 
 func (x *UpdateService) Reset() {
 	*x = UpdateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3020,7 +3082,7 @@ func (x *UpdateService) String() string {
 func (*UpdateService) ProtoMessage() {}
 
 func (x *UpdateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[27]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3033,7 +3095,7 @@ func (x *UpdateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateService.ProtoReflect.Descriptor instead.
 func (*UpdateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{27}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *UpdateService) GetId() string {
@@ -3076,7 +3138,7 @@ type TakePorts struct {
 
 func (x *TakePorts) Reset() {
 	*x = TakePorts{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3088,7 +3150,7 @@ func (x *TakePorts) String() string {
 func (*TakePorts) ProtoMessage() {}
 
 func (x *TakePorts) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[28]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3101,7 +3163,7 @@ func (x *TakePorts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TakePorts.ProtoReflect.Descriptor instead.
 func (*TakePorts) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{28}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *TakePorts) GetId() string {
@@ -3142,7 +3204,7 @@ type RollbackService struct {
 
 func (x *RollbackService) Reset() {
 	*x = RollbackService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3154,7 +3216,7 @@ func (x *RollbackService) String() string {
 func (*RollbackService) ProtoMessage() {}
 
 func (x *RollbackService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[29]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3167,7 +3229,7 @@ func (x *RollbackService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackService.ProtoReflect.Descriptor instead.
 func (*RollbackService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{29}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RollbackService) GetId() string {
@@ -3218,7 +3280,7 @@ type AllocateService struct {
 
 func (x *AllocateService) Reset() {
 	*x = AllocateService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3230,7 +3292,7 @@ func (x *AllocateService) String() string {
 func (*AllocateService) ProtoMessage() {}
 
 func (x *AllocateService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[30]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3243,7 +3305,7 @@ func (x *AllocateService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateService.ProtoReflect.Descriptor instead.
 func (*AllocateService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{30}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AllocateService) GetId() string {
@@ -3286,7 +3348,7 @@ type SetUpdateStatus struct {
 
 func (x *SetUpdateStatus) Reset() {
 	*x = SetUpdateStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3298,7 +3360,7 @@ func (x *SetUpdateStatus) String() string {
 func (*SetUpdateStatus) ProtoMessage() {}
 
 func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[31]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3311,7 +3373,7 @@ func (x *SetUpdateStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetUpdateStatus.ProtoReflect.Descriptor instead.
 func (*SetUpdateStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{31}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *SetUpdateStatus) GetId() string {
@@ -3349,7 +3411,7 @@ type ReleaseSlot struct {
 
 func (x *ReleaseSlot) Reset() {
 	*x = ReleaseSlot{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3361,7 +3423,7 @@ func (x *ReleaseSlot) String() string {
 func (*ReleaseSlot) ProtoMessage() {}
 
 func (x *ReleaseSlot) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[32]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3374,7 +3436,7 @@ func (x *ReleaseSlot) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReleaseSlot.ProtoReflect.Descriptor instead.
 func (*ReleaseSlot) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{32}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ReleaseSlot) GetService() string {
@@ -3424,7 +3486,7 @@ type DecideVolumes struct {
 
 func (x *DecideVolumes) Reset() {
 	*x = DecideVolumes{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3436,7 +3498,7 @@ func (x *DecideVolumes) String() string {
 func (*DecideVolumes) ProtoMessage() {}
 
 func (x *DecideVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[33]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3449,7 +3511,7 @@ func (x *DecideVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideVolumes.ProtoReflect.Descriptor instead.
 func (*DecideVolumes) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{33}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *DecideVolumes) GetNode() string {
@@ -3493,7 +3555,7 @@ type VolumeChoice struct {
 
 func (x *VolumeChoice) Reset() {
 	*x = VolumeChoice{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3505,7 +3567,7 @@ func (x *VolumeChoice) String() string {
 func (*VolumeChoice) ProtoMessage() {}
 
 func (x *VolumeChoice) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[34]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3518,7 +3580,7 @@ func (x *VolumeChoice) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VolumeChoice.ProtoReflect.Descriptor instead.
 func (*VolumeChoice) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{34}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *VolumeChoice) GetName() string {
@@ -3559,7 +3621,7 @@ type ForgetVolume struct {
 
 func (x *ForgetVolume) Reset() {
 	*x = ForgetVolume{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3571,7 +3633,7 @@ func (x *ForgetVolume) String() string {
 func (*ForgetVolume) ProtoMessage() {}
 
 func (x *ForgetVolume) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[35]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3584,7 +3646,7 @@ func (x *ForgetVolume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetVolume.ProtoReflect.Descriptor instead.
 func (*ForgetVolume) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{35}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *ForgetVolume) GetName() string {
@@ -3610,7 +3672,7 @@ type PutImageTag struct {
 
 func (x *PutImageTag) Reset() {
 	*x = PutImageTag{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3622,7 +3684,7 @@ func (x *PutImageTag) String() string {
 func (*PutImageTag) ProtoMessage() {}
 
 func (x *PutImageTag) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[36]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3635,7 +3697,7 @@ func (x *PutImageTag) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutImageTag.ProtoReflect.Descriptor instead.
 func (*PutImageTag) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{36}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *PutImageTag) GetTag() *ImageTag {
@@ -3656,7 +3718,7 @@ type RebalanceService struct {
 
 func (x *RebalanceService) Reset() {
 	*x = RebalanceService{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3668,7 +3730,7 @@ func (x *RebalanceService) String() string {
 func (*RebalanceService) ProtoMessage() {}
 
 func (x *RebalanceService) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[37]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3681,7 +3743,7 @@ func (x *RebalanceService) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RebalanceService.ProtoReflect.Descriptor instead.
 func (*RebalanceService) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{37}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RebalanceService) GetId() string {
@@ -3718,7 +3780,7 @@ type PutSecret struct {
 
 func (x *PutSecret) Reset() {
 	*x = PutSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3730,7 +3792,7 @@ func (x *PutSecret) String() string {
 func (*PutSecret) ProtoMessage() {}
 
 func (x *PutSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[38]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3743,7 +3805,7 @@ func (x *PutSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSecret.ProtoReflect.Descriptor instead.
 func (*PutSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{38}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PutSecret) GetSecret() *Secret {
@@ -3784,7 +3846,7 @@ type RemoveSecret struct {
 
 func (x *RemoveSecret) Reset() {
 	*x = RemoveSecret{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3796,7 +3858,7 @@ func (x *RemoveSecret) String() string {
 func (*RemoveSecret) ProtoMessage() {}
 
 func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[39]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3809,7 +3871,7 @@ func (x *RemoveSecret) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveSecret.ProtoReflect.Descriptor instead.
 func (*RemoveSecret) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{39}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *RemoveSecret) GetId() string {
@@ -3838,7 +3900,7 @@ type UpdateFloating struct {
 
 func (x *UpdateFloating) Reset() {
 	*x = UpdateFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3850,7 +3912,7 @@ func (x *UpdateFloating) String() string {
 func (*UpdateFloating) ProtoMessage() {}
 
 func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[40]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3863,7 +3925,7 @@ func (x *UpdateFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateFloating.ProtoReflect.Descriptor instead.
 func (*UpdateFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{40}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *UpdateFloating) GetId() string {
@@ -3898,7 +3960,7 @@ type MoveFloating struct {
 
 func (x *MoveFloating) Reset() {
 	*x = MoveFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3910,7 +3972,7 @@ func (x *MoveFloating) String() string {
 func (*MoveFloating) ProtoMessage() {}
 
 func (x *MoveFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[41]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3923,7 +3985,7 @@ func (x *MoveFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveFloating.ProtoReflect.Descriptor instead.
 func (*MoveFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{41}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *MoveFloating) GetId() string {
@@ -3952,7 +4014,7 @@ type BeginMove struct {
 
 func (x *BeginMove) Reset() {
 	*x = BeginMove{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3964,7 +4026,7 @@ func (x *BeginMove) String() string {
 func (*BeginMove) ProtoMessage() {}
 
 func (x *BeginMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[42]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3977,7 +4039,7 @@ func (x *BeginMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginMove.ProtoReflect.Descriptor instead.
 func (*BeginMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{42}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *BeginMove) GetVolumes() []string {
@@ -4019,7 +4081,7 @@ type EndMove struct {
 
 func (x *EndMove) Reset() {
 	*x = EndMove{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4031,7 +4093,7 @@ func (x *EndMove) String() string {
 func (*EndMove) ProtoMessage() {}
 
 func (x *EndMove) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[43]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4044,7 +4106,7 @@ func (x *EndMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndMove.ProtoReflect.Descriptor instead.
 func (*EndMove) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{43}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *EndMove) GetFrom() string {
@@ -4080,7 +4142,7 @@ type ReportVolumes struct {
 
 func (x *ReportVolumes) Reset() {
 	*x = ReportVolumes{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4092,7 +4154,7 @@ func (x *ReportVolumes) String() string {
 func (*ReportVolumes) ProtoMessage() {}
 
 func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[44]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4105,7 +4167,7 @@ func (x *ReportVolumes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportVolumes.ProtoReflect.Descriptor instead.
 func (*ReportVolumes) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{44}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *ReportVolumes) GetNode() string {
@@ -4149,7 +4211,7 @@ type ReportBinds struct {
 
 func (x *ReportBinds) Reset() {
 	*x = ReportBinds{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4161,7 +4223,7 @@ func (x *ReportBinds) String() string {
 func (*ReportBinds) ProtoMessage() {}
 
 func (x *ReportBinds) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[45]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4174,7 +4236,7 @@ func (x *ReportBinds) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportBinds.ProtoReflect.Descriptor instead.
 func (*ReportBinds) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{45}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *ReportBinds) GetNode() string {
@@ -4216,7 +4278,7 @@ type TieTask struct {
 
 func (x *TieTask) Reset() {
 	*x = TieTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4228,7 +4290,7 @@ func (x *TieTask) String() string {
 func (*TieTask) ProtoMessage() {}
 
 func (x *TieTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[46]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4241,7 +4303,7 @@ func (x *TieTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TieTask.ProtoReflect.Descriptor instead.
 func (*TieTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{46}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *TieTask) GetTask() string {
@@ -4276,7 +4338,7 @@ type ReportFloating struct {
 
 func (x *ReportFloating) Reset() {
 	*x = ReportFloating{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4288,7 +4350,7 @@ func (x *ReportFloating) String() string {
 func (*ReportFloating) ProtoMessage() {}
 
 func (x *ReportFloating) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[47]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4301,7 +4363,7 @@ func (x *ReportFloating) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportFloating.ProtoReflect.Descriptor instead.
 func (*ReportFloating) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{47}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *ReportFloating) GetNode() string {
@@ -4336,7 +4398,7 @@ type GiveUpTask struct {
 
 func (x *GiveUpTask) Reset() {
 	*x = GiveUpTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4348,7 +4410,7 @@ func (x *GiveUpTask) String() string {
 func (*GiveUpTask) ProtoMessage() {}
 
 func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[48]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4361,7 +4423,7 @@ func (x *GiveUpTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GiveUpTask.ProtoReflect.Descriptor instead.
 func (*GiveUpTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{48}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *GiveUpTask) GetTask() string {
@@ -4388,7 +4450,7 @@ type AllocateTask struct {
 
 func (x *AllocateTask) Reset() {
 	*x = AllocateTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4400,7 +4462,7 @@ func (x *AllocateTask) String() string {
 func (*AllocateTask) ProtoMessage() {}
 
 func (x *AllocateTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[49]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4413,7 +4475,7 @@ func (x *AllocateTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocateTask.ProtoReflect.Descriptor instead.
 func (*AllocateTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{49}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *AllocateTask) GetTask() string {
@@ -4441,7 +4503,7 @@ type AssignTask struct {
 
 func (x *AssignTask) Reset() {
 	*x = AssignTask{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4453,7 +4515,7 @@ func (x *AssignTask) String() string {
 func (*AssignTask) ProtoMessage() {}
 
 func (x *AssignTask) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[50]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4466,7 +4528,7 @@ func (x *AssignTask) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignTask.ProtoReflect.Descriptor instead.
 func (*AssignTask) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{50}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *AssignTask) GetTask() string {
@@ -4506,7 +4568,7 @@ type SetDesired struct {
 
 func (x *SetDesired) Reset() {
 	*x = SetDesired{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4518,7 +4580,7 @@ func (x *SetDesired) String() string {
 func (*SetDesired) ProtoMessage() {}
 
 func (x *SetDesired) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[51]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4531,7 +4593,7 @@ func (x *SetDesired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetDesired.ProtoReflect.Descriptor instead.
 func (*SetDesired) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{51}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *SetDesired) GetTask() string {
@@ -4583,7 +4645,7 @@ type UpdateTaskStatus struct {
 
 func (x *UpdateTaskStatus) Reset() {
 	*x = UpdateTaskStatus{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4595,7 +4657,7 @@ func (x *UpdateTaskStatus) String() string {
 func (*UpdateTaskStatus) ProtoMessage() {}
 
 func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[52]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4608,7 +4670,7 @@ func (x *UpdateTaskStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTaskStatus.ProtoReflect.Descriptor instead.
 func (*UpdateTaskStatus) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{52}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *UpdateTaskStatus) GetTask() string {
@@ -4657,7 +4719,7 @@ type SetTaskMessage struct {
 
 func (x *SetTaskMessage) Reset() {
 	*x = SetTaskMessage{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4669,7 +4731,7 @@ func (x *SetTaskMessage) String() string {
 func (*SetTaskMessage) ProtoMessage() {}
 
 func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[53]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4682,7 +4744,7 @@ func (x *SetTaskMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetTaskMessage.ProtoReflect.Descriptor instead.
 func (*SetTaskMessage) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{53}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *SetTaskMessage) GetTask() string {
@@ -4716,7 +4778,7 @@ type ReportUse struct {
 
 func (x *ReportUse) Reset() {
 	*x = ReportUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4728,7 +4790,7 @@ func (x *ReportUse) String() string {
 func (*ReportUse) ProtoMessage() {}
 
 func (x *ReportUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[54]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4741,7 +4803,7 @@ func (x *ReportUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUse.ProtoReflect.Descriptor instead.
 func (*ReportUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{54}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *ReportUse) GetNode() string {
@@ -4777,7 +4839,7 @@ type AddressUse struct {
 
 func (x *AddressUse) Reset() {
 	*x = AddressUse{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4789,7 +4851,7 @@ func (x *AddressUse) String() string {
 func (*AddressUse) ProtoMessage() {}
 
 func (x *AddressUse) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[55]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4802,7 +4864,7 @@ func (x *AddressUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AddressUse.ProtoReflect.Descriptor instead.
 func (*AddressUse) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{55}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *AddressUse) GetSandboxes() []*Task {
@@ -4859,7 +4921,7 @@ type CreateAttachment struct {
 
 func (x *CreateAttachment) Reset() {
 	*x = CreateAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4871,7 +4933,7 @@ func (x *CreateAttachment) String() string {
 func (*CreateAttachment) ProtoMessage() {}
 
 func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[56]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4884,7 +4946,7 @@ func (x *CreateAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateAttachment.ProtoReflect.Descriptor instead.
 func (*CreateAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{56}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *CreateAttachment) GetSandbox() string {
@@ -4949,7 +5011,7 @@ type RemoveAttachment struct {
 
 func (x *RemoveAttachment) Reset() {
 	*x = RemoveAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4961,7 +5023,7 @@ func (x *RemoveAttachment) String() string {
 func (*RemoveAttachment) ProtoMessage() {}
 
 func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[57]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4974,7 +5036,7 @@ func (x *RemoveAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveAttachment.ProtoReflect.Descriptor instead.
 func (*RemoveAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{57}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *RemoveAttachment) GetSandbox() string {
@@ -5009,7 +5071,7 @@ type DrainAttachment struct {
 
 func (x *DrainAttachment) Reset() {
 	*x = DrainAttachment{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5021,7 +5083,7 @@ func (x *DrainAttachment) String() string {
 func (*DrainAttachment) ProtoMessage() {}
 
 func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[58]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5034,7 +5096,7 @@ func (x *DrainAttachment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DrainAttachment.ProtoReflect.Descriptor instead.
 func (*DrainAttachment) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{58}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *DrainAttachment) GetSandbox() string {
@@ -5067,7 +5129,7 @@ type CommandResults struct {
 
 func (x *CommandResults) Reset() {
 	*x = CommandResults{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5079,7 +5141,7 @@ func (x *CommandResults) String() string {
 func (*CommandResults) ProtoMessage() {}
 
 func (x *CommandResults) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[59]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5092,7 +5154,7 @@ func (x *CommandResults) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResults.ProtoReflect.Descriptor instead.
 func (*CommandResults) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{59}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *CommandResults) GetBase() uint64 {
@@ -5132,7 +5194,7 @@ type CommandResult struct {
 
 func (x *CommandResult) Reset() {
 	*x = CommandResult{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5144,7 +5206,7 @@ func (x *CommandResult) String() string {
 func (*CommandResult) ProtoMessage() {}
 
 func (x *CommandResult) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[60]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5157,7 +5219,7 @@ func (x *CommandResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommandResult.ProtoReflect.Descriptor instead.
 func (*CommandResult) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{60}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *CommandResult) GetIndex() uint32 {
@@ -5231,7 +5293,7 @@ type SnapshotItem struct {
 
 func (x *SnapshotItem) Reset() {
 	*x = SnapshotItem{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5243,7 +5305,7 @@ func (x *SnapshotItem) String() string {
 func (*SnapshotItem) ProtoMessage() {}
 
 func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[61]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5256,7 +5318,7 @@ func (x *SnapshotItem) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotItem.ProtoReflect.Descriptor instead.
 func (*SnapshotItem) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{61}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *SnapshotItem) GetItem() isSnapshotItem_Item {
@@ -5541,7 +5603,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5553,7 +5615,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[62]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5566,7 +5628,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{62}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -5614,7 +5676,7 @@ type FreedAddress struct {
 
 func (x *FreedAddress) Reset() {
 	*x = FreedAddress{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5626,7 +5688,7 @@ func (x *FreedAddress) String() string {
 func (*FreedAddress) ProtoMessage() {}
 
 func (x *FreedAddress) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[63]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5639,7 +5701,7 @@ func (x *FreedAddress) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FreedAddress.ProtoReflect.Descriptor instead.
 func (*FreedAddress) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{63}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *FreedAddress) GetNetwork() string {
@@ -5689,7 +5751,7 @@ type AppliedEntry struct {
 
 func (x *AppliedEntry) Reset() {
 	*x = AppliedEntry{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5701,7 +5763,7 @@ func (x *AppliedEntry) String() string {
 func (*AppliedEntry) ProtoMessage() {}
 
 func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[64]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5714,7 +5776,7 @@ func (x *AppliedEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppliedEntry.ProtoReflect.Descriptor instead.
 func (*AppliedEntry) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{64}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *AppliedEntry) GetId() []byte {
@@ -5750,7 +5812,7 @@ type SnapshotFooter struct {
 
 func (x *SnapshotFooter) Reset() {
 	*x = SnapshotFooter{}
-	mi := &file_swarmnet_v1_command_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5762,7 +5824,7 @@ func (x *SnapshotFooter) String() string {
 func (*SnapshotFooter) ProtoMessage() {}
 
 func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
-	mi := &file_swarmnet_v1_command_proto_msgTypes[65]
+	mi := &file_swarmnet_v1_command_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5775,7 +5837,7 @@ func (x *SnapshotFooter) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotFooter.ProtoReflect.Descriptor instead.
 func (*SnapshotFooter) Descriptor() ([]byte, []int) {
-	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{65}
+	return file_swarmnet_v1_command_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SnapshotFooter) GetItems() uint64 {
@@ -5796,7 +5858,7 @@ var File_swarmnet_v1_command_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\n" +
-	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/binds.proto\x1a\x1bswarmnet/v1/imagetags.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\x91\x02\n" +
+	"\x19swarmnet/v1/command.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x18swarmnet/v1/access.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x17swarmnet/v1/binds.proto\x1a\x1bswarmnet/v1/imagetags.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\x1a\x19swarmnet/v1/secrets.proto\x1a\x19swarmnet/v1/volumes.proto\"\xd4\x02\n" +
 	"\x05Batch\x12*\n" +
 	"\x02at\x18\x01 \x01(\v2\x1a.google.protobuf.TimestampR\x02at\x12\x14\n" +
 	"\x05actor\x18\x02 \x01(\tR\x05actor\x120\n" +
@@ -5804,7 +5866,11 @@ const file_swarmnet_v1_command_proto_rawDesc = "" +
 	"\x06origin\x18\x04 \x01(\v2\x13.swarmnet.v1.OriginB\b\x90\xb5\x18\x03\x98\xb5\x18\x01R\x06origin\x12'\n" +
 	"\n" +
 	"clock_step\x18\x05 \x01(\x12B\b\x90\xb5\x18\x05\x98\xb5\x18\x01R\tclockStep\x124\n" +
-	"\x04plan\x18\x06 \x01(\v2\x16.swarmnet.v1.PlanBasisB\b\x90\xb5\x18\f\x98\xb5\x18\x01R\x04plan\"U\n" +
+	"\x04plan\x18\x06 \x01(\v2\x16.swarmnet.v1.PlanBasisB\b\x90\xb5\x18\f\x98\xb5\x18\x01R\x04plan\x12A\n" +
+	"\asession\x18\a \x01(\v2\x1d.swarmnet.v1.ReportingSessionB\b\x90\xb5\x18\f\x98\xb5\x18\x01R\asession\"@\n" +
+	"\x10ReportingSession\x12\x12\n" +
+	"\x04node\x18\x01 \x01(\tR\x04node\x12\x18\n" +
+	"\amanager\x18\x02 \x01(\tR\amanager\"U\n" +
 	"\tPlanBasis\x12\x1a\n" +
 	"\brevision\x18\x01 \x01(\x04R\brevision\x12,\n" +
 	"\x03own\x18\x02 \x03(\v2\x1a.swarmnet.v1.RevisionRangeR\x03own\"9\n" +
@@ -6230,263 +6296,265 @@ func file_swarmnet_v1_command_proto_rawDescGZIP() []byte {
 	return file_swarmnet_v1_command_proto_rawDescData
 }
 
-var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 66)
+var file_swarmnet_v1_command_proto_msgTypes = make([]protoimpl.MessageInfo, 67)
 var file_swarmnet_v1_command_proto_goTypes = []any{
 	(*Batch)(nil),                 // 0: swarmnet.v1.Batch
-	(*PlanBasis)(nil),             // 1: swarmnet.v1.PlanBasis
-	(*RevisionRange)(nil),         // 2: swarmnet.v1.RevisionRange
-	(*Command)(nil),               // 3: swarmnet.v1.Command
-	(*UpdateCluster)(nil),         // 4: swarmnet.v1.UpdateCluster
-	(*SetTokens)(nil),             // 5: swarmnet.v1.SetTokens
-	(*UseToken)(nil),              // 6: swarmnet.v1.UseToken
-	(*SetGossipKeys)(nil),         // 7: swarmnet.v1.SetGossipKeys
-	(*UpdateNode)(nil),            // 8: swarmnet.v1.UpdateNode
-	(*SetNodeRole)(nil),           // 9: swarmnet.v1.SetNodeRole
-	(*SetNodeCert)(nil),           // 10: swarmnet.v1.SetNodeCert
-	(*BeginRootRotation)(nil),     // 11: swarmnet.v1.BeginRootRotation
-	(*SetRaftID)(nil),             // 12: swarmnet.v1.SetRaftID
-	(*RemoveNode)(nil),            // 13: swarmnet.v1.RemoveNode
-	(*OpenSession)(nil),           // 14: swarmnet.v1.OpenSession
-	(*CloseSession)(nil),          // 15: swarmnet.v1.CloseSession
-	(*ReportPorts)(nil),           // 16: swarmnet.v1.ReportPorts
-	(*MarkNodeDown)(nil),          // 17: swarmnet.v1.MarkNodeDown
-	(*AnnounceStop)(nil),          // 18: swarmnet.v1.AnnounceStop
-	(*AllocateNodeIngress)(nil),   // 19: swarmnet.v1.AllocateNodeIngress
-	(*Acknowledge)(nil),           // 20: swarmnet.v1.Acknowledge
-	(*AllocateNetwork)(nil),       // 21: swarmnet.v1.AllocateNetwork
-	(*ChangeSubnets)(nil),         // 22: swarmnet.v1.ChangeSubnets
-	(*UpdateNetwork)(nil),         // 23: swarmnet.v1.UpdateNetwork
-	(*AdvanceNetwork)(nil),        // 24: swarmnet.v1.AdvanceNetwork
-	(*ChangeEndpoint)(nil),        // 25: swarmnet.v1.ChangeEndpoint
-	(*FinishSubnets)(nil),         // 26: swarmnet.v1.FinishSubnets
-	(*UpdateService)(nil),         // 27: swarmnet.v1.UpdateService
-	(*TakePorts)(nil),             // 28: swarmnet.v1.TakePorts
-	(*RollbackService)(nil),       // 29: swarmnet.v1.RollbackService
-	(*AllocateService)(nil),       // 30: swarmnet.v1.AllocateService
-	(*SetUpdateStatus)(nil),       // 31: swarmnet.v1.SetUpdateStatus
-	(*ReleaseSlot)(nil),           // 32: swarmnet.v1.ReleaseSlot
-	(*DecideVolumes)(nil),         // 33: swarmnet.v1.DecideVolumes
-	(*VolumeChoice)(nil),          // 34: swarmnet.v1.VolumeChoice
-	(*ForgetVolume)(nil),          // 35: swarmnet.v1.ForgetVolume
-	(*PutImageTag)(nil),           // 36: swarmnet.v1.PutImageTag
-	(*RebalanceService)(nil),      // 37: swarmnet.v1.RebalanceService
-	(*PutSecret)(nil),             // 38: swarmnet.v1.PutSecret
-	(*RemoveSecret)(nil),          // 39: swarmnet.v1.RemoveSecret
-	(*UpdateFloating)(nil),        // 40: swarmnet.v1.UpdateFloating
-	(*MoveFloating)(nil),          // 41: swarmnet.v1.MoveFloating
-	(*BeginMove)(nil),             // 42: swarmnet.v1.BeginMove
-	(*EndMove)(nil),               // 43: swarmnet.v1.EndMove
-	(*ReportVolumes)(nil),         // 44: swarmnet.v1.ReportVolumes
-	(*ReportBinds)(nil),           // 45: swarmnet.v1.ReportBinds
-	(*TieTask)(nil),               // 46: swarmnet.v1.TieTask
-	(*ReportFloating)(nil),        // 47: swarmnet.v1.ReportFloating
-	(*GiveUpTask)(nil),            // 48: swarmnet.v1.GiveUpTask
-	(*AllocateTask)(nil),          // 49: swarmnet.v1.AllocateTask
-	(*AssignTask)(nil),            // 50: swarmnet.v1.AssignTask
-	(*SetDesired)(nil),            // 51: swarmnet.v1.SetDesired
-	(*UpdateTaskStatus)(nil),      // 52: swarmnet.v1.UpdateTaskStatus
-	(*SetTaskMessage)(nil),        // 53: swarmnet.v1.SetTaskMessage
-	(*ReportUse)(nil),             // 54: swarmnet.v1.ReportUse
-	(*AddressUse)(nil),            // 55: swarmnet.v1.AddressUse
-	(*CreateAttachment)(nil),      // 56: swarmnet.v1.CreateAttachment
-	(*RemoveAttachment)(nil),      // 57: swarmnet.v1.RemoveAttachment
-	(*DrainAttachment)(nil),       // 58: swarmnet.v1.DrainAttachment
-	(*CommandResults)(nil),        // 59: swarmnet.v1.CommandResults
-	(*CommandResult)(nil),         // 60: swarmnet.v1.CommandResult
-	(*SnapshotItem)(nil),          // 61: swarmnet.v1.SnapshotItem
-	(*SnapshotHeader)(nil),        // 62: swarmnet.v1.SnapshotHeader
-	(*FreedAddress)(nil),          // 63: swarmnet.v1.FreedAddress
-	(*AppliedEntry)(nil),          // 64: swarmnet.v1.AppliedEntry
-	(*SnapshotFooter)(nil),        // 65: swarmnet.v1.SnapshotFooter
-	(*timestamppb.Timestamp)(nil), // 66: google.protobuf.Timestamp
-	(*Origin)(nil),                // 67: swarmnet.v1.Origin
-	(*Cluster)(nil),               // 68: swarmnet.v1.Cluster
-	(*ClusterSpec)(nil),           // 69: swarmnet.v1.ClusterSpec
-	(*LimitedToken)(nil),          // 70: swarmnet.v1.LimitedToken
-	(*Node)(nil),                  // 71: swarmnet.v1.Node
-	(*Network)(nil),               // 72: swarmnet.v1.Network
-	(*Service)(nil),               // 73: swarmnet.v1.Service
-	(*FloatingAddress)(nil),       // 74: swarmnet.v1.FloatingAddress
-	(*Task)(nil),                  // 75: swarmnet.v1.Task
-	(*AdminCert)(nil),             // 76: swarmnet.v1.AdminCert
-	(*JoinToken)(nil),             // 77: swarmnet.v1.JoinToken
-	(*GossipKey)(nil),             // 78: swarmnet.v1.GossipKey
-	(*NodeSpec)(nil),              // 79: swarmnet.v1.NodeSpec
-	(Role)(0),                     // 80: swarmnet.v1.Role
-	(*CertificateAuthority)(nil),  // 81: swarmnet.v1.CertificateAuthority
-	(*NodeDescription)(nil),       // 82: swarmnet.v1.NodeDescription
-	(*DegradedPort)(nil),          // 83: swarmnet.v1.DegradedPort
-	(*PartFailure)(nil),           // 84: swarmnet.v1.PartFailure
-	(*PeerPath)(nil),              // 85: swarmnet.v1.PeerPath
-	(*SwitchReport)(nil),          // 86: swarmnet.v1.SwitchReport
-	(*Prefix)(nil),                // 87: swarmnet.v1.Prefix
-	(*Subnet)(nil),                // 88: swarmnet.v1.Subnet
-	(*IPAMConfig)(nil),            // 89: swarmnet.v1.IPAMConfig
-	(*NetworkSpec)(nil),           // 90: swarmnet.v1.NetworkSpec
-	(*ServiceSpec)(nil),           // 91: swarmnet.v1.ServiceSpec
-	(*PortSpec)(nil),              // 92: swarmnet.v1.PortSpec
-	(*VIP)(nil),                   // 93: swarmnet.v1.VIP
-	(*UpdateStatus)(nil),          // 94: swarmnet.v1.UpdateStatus
-	(*ImageTag)(nil),              // 95: swarmnet.v1.ImageTag
-	(*Secret)(nil),                // 96: swarmnet.v1.Secret
-	(*FloatingSpec)(nil),          // 97: swarmnet.v1.FloatingSpec
-	(*VolumeReport)(nil),          // 98: swarmnet.v1.VolumeReport
-	(*BindReport)(nil),            // 99: swarmnet.v1.BindReport
-	(*FloatingReport)(nil),        // 100: swarmnet.v1.FloatingReport
-	(*Endpoint)(nil),              // 101: swarmnet.v1.Endpoint
-	(*Folder)(nil),                // 102: swarmnet.v1.Folder
-	(DesiredState)(0),             // 103: swarmnet.v1.DesiredState
-	(*TaskStatus)(nil),            // 104: swarmnet.v1.TaskStatus
-	(*Cause)(nil),                 // 105: swarmnet.v1.Cause
-	(*NetworkAttachment)(nil),     // 106: swarmnet.v1.NetworkAttachment
-	(*durationpb.Duration)(nil),   // 107: google.protobuf.Duration
-	(*Slot)(nil),                  // 108: swarmnet.v1.Slot
-	(*VolumeCopy)(nil),            // 109: swarmnet.v1.VolumeCopy
-	(*BindSource)(nil),            // 110: swarmnet.v1.BindSource
+	(*ReportingSession)(nil),      // 1: swarmnet.v1.ReportingSession
+	(*PlanBasis)(nil),             // 2: swarmnet.v1.PlanBasis
+	(*RevisionRange)(nil),         // 3: swarmnet.v1.RevisionRange
+	(*Command)(nil),               // 4: swarmnet.v1.Command
+	(*UpdateCluster)(nil),         // 5: swarmnet.v1.UpdateCluster
+	(*SetTokens)(nil),             // 6: swarmnet.v1.SetTokens
+	(*UseToken)(nil),              // 7: swarmnet.v1.UseToken
+	(*SetGossipKeys)(nil),         // 8: swarmnet.v1.SetGossipKeys
+	(*UpdateNode)(nil),            // 9: swarmnet.v1.UpdateNode
+	(*SetNodeRole)(nil),           // 10: swarmnet.v1.SetNodeRole
+	(*SetNodeCert)(nil),           // 11: swarmnet.v1.SetNodeCert
+	(*BeginRootRotation)(nil),     // 12: swarmnet.v1.BeginRootRotation
+	(*SetRaftID)(nil),             // 13: swarmnet.v1.SetRaftID
+	(*RemoveNode)(nil),            // 14: swarmnet.v1.RemoveNode
+	(*OpenSession)(nil),           // 15: swarmnet.v1.OpenSession
+	(*CloseSession)(nil),          // 16: swarmnet.v1.CloseSession
+	(*ReportPorts)(nil),           // 17: swarmnet.v1.ReportPorts
+	(*MarkNodeDown)(nil),          // 18: swarmnet.v1.MarkNodeDown
+	(*AnnounceStop)(nil),          // 19: swarmnet.v1.AnnounceStop
+	(*AllocateNodeIngress)(nil),   // 20: swarmnet.v1.AllocateNodeIngress
+	(*Acknowledge)(nil),           // 21: swarmnet.v1.Acknowledge
+	(*AllocateNetwork)(nil),       // 22: swarmnet.v1.AllocateNetwork
+	(*ChangeSubnets)(nil),         // 23: swarmnet.v1.ChangeSubnets
+	(*UpdateNetwork)(nil),         // 24: swarmnet.v1.UpdateNetwork
+	(*AdvanceNetwork)(nil),        // 25: swarmnet.v1.AdvanceNetwork
+	(*ChangeEndpoint)(nil),        // 26: swarmnet.v1.ChangeEndpoint
+	(*FinishSubnets)(nil),         // 27: swarmnet.v1.FinishSubnets
+	(*UpdateService)(nil),         // 28: swarmnet.v1.UpdateService
+	(*TakePorts)(nil),             // 29: swarmnet.v1.TakePorts
+	(*RollbackService)(nil),       // 30: swarmnet.v1.RollbackService
+	(*AllocateService)(nil),       // 31: swarmnet.v1.AllocateService
+	(*SetUpdateStatus)(nil),       // 32: swarmnet.v1.SetUpdateStatus
+	(*ReleaseSlot)(nil),           // 33: swarmnet.v1.ReleaseSlot
+	(*DecideVolumes)(nil),         // 34: swarmnet.v1.DecideVolumes
+	(*VolumeChoice)(nil),          // 35: swarmnet.v1.VolumeChoice
+	(*ForgetVolume)(nil),          // 36: swarmnet.v1.ForgetVolume
+	(*PutImageTag)(nil),           // 37: swarmnet.v1.PutImageTag
+	(*RebalanceService)(nil),      // 38: swarmnet.v1.RebalanceService
+	(*PutSecret)(nil),             // 39: swarmnet.v1.PutSecret
+	(*RemoveSecret)(nil),          // 40: swarmnet.v1.RemoveSecret
+	(*UpdateFloating)(nil),        // 41: swarmnet.v1.UpdateFloating
+	(*MoveFloating)(nil),          // 42: swarmnet.v1.MoveFloating
+	(*BeginMove)(nil),             // 43: swarmnet.v1.BeginMove
+	(*EndMove)(nil),               // 44: swarmnet.v1.EndMove
+	(*ReportVolumes)(nil),         // 45: swarmnet.v1.ReportVolumes
+	(*ReportBinds)(nil),           // 46: swarmnet.v1.ReportBinds
+	(*TieTask)(nil),               // 47: swarmnet.v1.TieTask
+	(*ReportFloating)(nil),        // 48: swarmnet.v1.ReportFloating
+	(*GiveUpTask)(nil),            // 49: swarmnet.v1.GiveUpTask
+	(*AllocateTask)(nil),          // 50: swarmnet.v1.AllocateTask
+	(*AssignTask)(nil),            // 51: swarmnet.v1.AssignTask
+	(*SetDesired)(nil),            // 52: swarmnet.v1.SetDesired
+	(*UpdateTaskStatus)(nil),      // 53: swarmnet.v1.UpdateTaskStatus
+	(*SetTaskMessage)(nil),        // 54: swarmnet.v1.SetTaskMessage
+	(*ReportUse)(nil),             // 55: swarmnet.v1.ReportUse
+	(*AddressUse)(nil),            // 56: swarmnet.v1.AddressUse
+	(*CreateAttachment)(nil),      // 57: swarmnet.v1.CreateAttachment
+	(*RemoveAttachment)(nil),      // 58: swarmnet.v1.RemoveAttachment
+	(*DrainAttachment)(nil),       // 59: swarmnet.v1.DrainAttachment
+	(*CommandResults)(nil),        // 60: swarmnet.v1.CommandResults
+	(*CommandResult)(nil),         // 61: swarmnet.v1.CommandResult
+	(*SnapshotItem)(nil),          // 62: swarmnet.v1.SnapshotItem
+	(*SnapshotHeader)(nil),        // 63: swarmnet.v1.SnapshotHeader
+	(*FreedAddress)(nil),          // 64: swarmnet.v1.FreedAddress
+	(*AppliedEntry)(nil),          // 65: swarmnet.v1.AppliedEntry
+	(*SnapshotFooter)(nil),        // 66: swarmnet.v1.SnapshotFooter
+	(*timestamppb.Timestamp)(nil), // 67: google.protobuf.Timestamp
+	(*Origin)(nil),                // 68: swarmnet.v1.Origin
+	(*Cluster)(nil),               // 69: swarmnet.v1.Cluster
+	(*ClusterSpec)(nil),           // 70: swarmnet.v1.ClusterSpec
+	(*LimitedToken)(nil),          // 71: swarmnet.v1.LimitedToken
+	(*Node)(nil),                  // 72: swarmnet.v1.Node
+	(*Network)(nil),               // 73: swarmnet.v1.Network
+	(*Service)(nil),               // 74: swarmnet.v1.Service
+	(*FloatingAddress)(nil),       // 75: swarmnet.v1.FloatingAddress
+	(*Task)(nil),                  // 76: swarmnet.v1.Task
+	(*AdminCert)(nil),             // 77: swarmnet.v1.AdminCert
+	(*JoinToken)(nil),             // 78: swarmnet.v1.JoinToken
+	(*GossipKey)(nil),             // 79: swarmnet.v1.GossipKey
+	(*NodeSpec)(nil),              // 80: swarmnet.v1.NodeSpec
+	(Role)(0),                     // 81: swarmnet.v1.Role
+	(*CertificateAuthority)(nil),  // 82: swarmnet.v1.CertificateAuthority
+	(*NodeDescription)(nil),       // 83: swarmnet.v1.NodeDescription
+	(*DegradedPort)(nil),          // 84: swarmnet.v1.DegradedPort
+	(*PartFailure)(nil),           // 85: swarmnet.v1.PartFailure
+	(*PeerPath)(nil),              // 86: swarmnet.v1.PeerPath
+	(*SwitchReport)(nil),          // 87: swarmnet.v1.SwitchReport
+	(*Prefix)(nil),                // 88: swarmnet.v1.Prefix
+	(*Subnet)(nil),                // 89: swarmnet.v1.Subnet
+	(*IPAMConfig)(nil),            // 90: swarmnet.v1.IPAMConfig
+	(*NetworkSpec)(nil),           // 91: swarmnet.v1.NetworkSpec
+	(*ServiceSpec)(nil),           // 92: swarmnet.v1.ServiceSpec
+	(*PortSpec)(nil),              // 93: swarmnet.v1.PortSpec
+	(*VIP)(nil),                   // 94: swarmnet.v1.VIP
+	(*UpdateStatus)(nil),          // 95: swarmnet.v1.UpdateStatus
+	(*ImageTag)(nil),              // 96: swarmnet.v1.ImageTag
+	(*Secret)(nil),                // 97: swarmnet.v1.Secret
+	(*FloatingSpec)(nil),          // 98: swarmnet.v1.FloatingSpec
+	(*VolumeReport)(nil),          // 99: swarmnet.v1.VolumeReport
+	(*BindReport)(nil),            // 100: swarmnet.v1.BindReport
+	(*FloatingReport)(nil),        // 101: swarmnet.v1.FloatingReport
+	(*Endpoint)(nil),              // 102: swarmnet.v1.Endpoint
+	(*Folder)(nil),                // 103: swarmnet.v1.Folder
+	(DesiredState)(0),             // 104: swarmnet.v1.DesiredState
+	(*TaskStatus)(nil),            // 105: swarmnet.v1.TaskStatus
+	(*Cause)(nil),                 // 106: swarmnet.v1.Cause
+	(*NetworkAttachment)(nil),     // 107: swarmnet.v1.NetworkAttachment
+	(*durationpb.Duration)(nil),   // 108: google.protobuf.Duration
+	(*Slot)(nil),                  // 109: swarmnet.v1.Slot
+	(*VolumeCopy)(nil),            // 110: swarmnet.v1.VolumeCopy
+	(*BindSource)(nil),            // 111: swarmnet.v1.BindSource
 }
 var file_swarmnet_v1_command_proto_depIdxs = []int32{
-	66,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
-	3,   // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
-	67,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
-	1,   // 3: swarmnet.v1.Batch.plan:type_name -> swarmnet.v1.PlanBasis
-	2,   // 4: swarmnet.v1.PlanBasis.own:type_name -> swarmnet.v1.RevisionRange
-	68,  // 5: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
-	69,  // 6: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
-	5,   // 7: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
-	7,   // 8: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
-	70,  // 9: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
-	6,   // 10: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
-	4,   // 11: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
-	71,  // 12: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
-	8,   // 13: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
-	9,   // 14: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
-	10,  // 15: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
-	12,  // 16: swarmnet.v1.Command.set_raft_id:type_name -> swarmnet.v1.SetRaftID
-	13,  // 17: swarmnet.v1.Command.remove_node:type_name -> swarmnet.v1.RemoveNode
-	14,  // 18: swarmnet.v1.Command.open_session:type_name -> swarmnet.v1.OpenSession
-	15,  // 19: swarmnet.v1.Command.close_session:type_name -> swarmnet.v1.CloseSession
-	17,  // 20: swarmnet.v1.Command.mark_node_down:type_name -> swarmnet.v1.MarkNodeDown
-	19,  // 21: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
-	20,  // 22: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
-	16,  // 23: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
-	18,  // 24: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
-	72,  // 25: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
-	21,  // 26: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
-	22,  // 27: swarmnet.v1.Command.change_subnets:type_name -> swarmnet.v1.ChangeSubnets
-	26,  // 28: swarmnet.v1.Command.finish_subnets:type_name -> swarmnet.v1.FinishSubnets
-	23,  // 29: swarmnet.v1.Command.update_network:type_name -> swarmnet.v1.UpdateNetwork
-	24,  // 30: swarmnet.v1.Command.advance_network:type_name -> swarmnet.v1.AdvanceNetwork
-	25,  // 31: swarmnet.v1.Command.change_endpoint:type_name -> swarmnet.v1.ChangeEndpoint
-	73,  // 32: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
-	27,  // 33: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
-	29,  // 34: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
-	30,  // 35: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
-	31,  // 36: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
-	32,  // 37: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
-	37,  // 38: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
-	28,  // 39: swarmnet.v1.Command.take_ports:type_name -> swarmnet.v1.TakePorts
-	38,  // 40: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
-	39,  // 41: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
-	74,  // 42: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
-	40,  // 43: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
-	41,  // 44: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
-	47,  // 45: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
-	44,  // 46: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
-	42,  // 47: swarmnet.v1.Command.begin_move:type_name -> swarmnet.v1.BeginMove
-	43,  // 48: swarmnet.v1.Command.end_move:type_name -> swarmnet.v1.EndMove
-	75,  // 49: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
-	49,  // 50: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
-	50,  // 51: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
-	51,  // 52: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
-	52,  // 53: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
-	53,  // 54: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
-	48,  // 55: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
-	33,  // 56: swarmnet.v1.Command.decide_volumes:type_name -> swarmnet.v1.DecideVolumes
-	35,  // 57: swarmnet.v1.Command.forget_volume:type_name -> swarmnet.v1.ForgetVolume
-	36,  // 58: swarmnet.v1.Command.put_image_tag:type_name -> swarmnet.v1.PutImageTag
-	45,  // 59: swarmnet.v1.Command.report_binds:type_name -> swarmnet.v1.ReportBinds
-	46,  // 60: swarmnet.v1.Command.tie_task:type_name -> swarmnet.v1.TieTask
-	56,  // 61: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
-	57,  // 62: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
-	54,  // 63: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
-	58,  // 64: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
-	76,  // 65: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
-	11,  // 66: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
-	69,  // 67: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
-	77,  // 68: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
-	71,  // 69: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
-	78,  // 70: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
-	79,  // 71: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
-	80,  // 72: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
-	80,  // 73: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
-	81,  // 74: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
-	77,  // 75: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
-	82,  // 76: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
-	83,  // 77: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
-	84,  // 78: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
-	85,  // 79: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
-	86,  // 80: swarmnet.v1.ReportPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
-	66,  // 81: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
-	87,  // 82: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
-	88,  // 83: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
-	89,  // 84: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
-	87,  // 85: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
-	87,  // 86: swarmnet.v1.ChangeSubnets.automatic:type_name -> swarmnet.v1.Prefix
-	90,  // 87: swarmnet.v1.UpdateNetwork.spec:type_name -> swarmnet.v1.NetworkSpec
-	89,  // 88: swarmnet.v1.UpdateNetwork.ipv6_subnets:type_name -> swarmnet.v1.IPAMConfig
-	87,  // 89: swarmnet.v1.ChangeEndpoint.add_addrs:type_name -> swarmnet.v1.Prefix
-	87,  // 90: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
-	91,  // 91: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
-	92,  // 92: swarmnet.v1.TakePorts.ports:type_name -> swarmnet.v1.PortSpec
-	91,  // 93: swarmnet.v1.RollbackService.spec:type_name -> swarmnet.v1.ServiceSpec
-	93,  // 94: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
-	92,  // 95: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
-	94,  // 96: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
-	33,  // 97: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
-	34,  // 98: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
-	95,  // 99: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
-	96,  // 100: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
-	97,  // 101: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
-	98,  // 102: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
-	99,  // 103: swarmnet.v1.ReportBinds.reports:type_name -> swarmnet.v1.BindReport
-	100, // 104: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
-	66,  // 105: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
-	101, // 106: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
-	102, // 107: swarmnet.v1.AssignTask.new_folders:type_name -> swarmnet.v1.Folder
-	103, // 108: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
-	104, // 109: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
-	105, // 110: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
-	55,  // 111: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
-	75,  // 112: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
-	101, // 113: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
-	106, // 114: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
-	107, // 115: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
-	75,  // 116: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
-	106, // 117: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
-	60,  // 118: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
-	62,  // 119: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
-	68,  // 120: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
-	71,  // 121: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
-	72,  // 122: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
-	73,  // 123: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
-	75,  // 124: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
-	101, // 125: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
-	63,  // 126: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
-	64,  // 127: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
-	65,  // 128: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
-	76,  // 129: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
-	108, // 130: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
-	96,  // 131: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
-	74,  // 132: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
-	109, // 133: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
-	95,  // 134: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
-	110, // 135: swarmnet.v1.SnapshotItem.bind_source:type_name -> swarmnet.v1.BindSource
-	59,  // 136: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
-	137, // [137:137] is the sub-list for method output_type
-	137, // [137:137] is the sub-list for method input_type
-	137, // [137:137] is the sub-list for extension type_name
-	137, // [137:137] is the sub-list for extension extendee
-	0,   // [0:137] is the sub-list for field type_name
+	67,  // 0: swarmnet.v1.Batch.at:type_name -> google.protobuf.Timestamp
+	4,   // 1: swarmnet.v1.Batch.commands:type_name -> swarmnet.v1.Command
+	68,  // 2: swarmnet.v1.Batch.origin:type_name -> swarmnet.v1.Origin
+	2,   // 3: swarmnet.v1.Batch.plan:type_name -> swarmnet.v1.PlanBasis
+	1,   // 4: swarmnet.v1.Batch.session:type_name -> swarmnet.v1.ReportingSession
+	3,   // 5: swarmnet.v1.PlanBasis.own:type_name -> swarmnet.v1.RevisionRange
+	69,  // 6: swarmnet.v1.Command.create_cluster:type_name -> swarmnet.v1.Cluster
+	70,  // 7: swarmnet.v1.Command.update_cluster:type_name -> swarmnet.v1.ClusterSpec
+	6,   // 8: swarmnet.v1.Command.set_tokens:type_name -> swarmnet.v1.SetTokens
+	8,   // 9: swarmnet.v1.Command.set_gossip_keys:type_name -> swarmnet.v1.SetGossipKeys
+	71,  // 10: swarmnet.v1.Command.create_token:type_name -> swarmnet.v1.LimitedToken
+	7,   // 11: swarmnet.v1.Command.use_token:type_name -> swarmnet.v1.UseToken
+	5,   // 12: swarmnet.v1.Command.update_cluster_version:type_name -> swarmnet.v1.UpdateCluster
+	72,  // 13: swarmnet.v1.Command.create_node:type_name -> swarmnet.v1.Node
+	9,   // 14: swarmnet.v1.Command.update_node:type_name -> swarmnet.v1.UpdateNode
+	10,  // 15: swarmnet.v1.Command.set_node_role:type_name -> swarmnet.v1.SetNodeRole
+	11,  // 16: swarmnet.v1.Command.set_node_cert:type_name -> swarmnet.v1.SetNodeCert
+	13,  // 17: swarmnet.v1.Command.set_raft_id:type_name -> swarmnet.v1.SetRaftID
+	14,  // 18: swarmnet.v1.Command.remove_node:type_name -> swarmnet.v1.RemoveNode
+	15,  // 19: swarmnet.v1.Command.open_session:type_name -> swarmnet.v1.OpenSession
+	16,  // 20: swarmnet.v1.Command.close_session:type_name -> swarmnet.v1.CloseSession
+	18,  // 21: swarmnet.v1.Command.mark_node_down:type_name -> swarmnet.v1.MarkNodeDown
+	20,  // 22: swarmnet.v1.Command.allocate_node_ingress:type_name -> swarmnet.v1.AllocateNodeIngress
+	21,  // 23: swarmnet.v1.Command.acknowledge:type_name -> swarmnet.v1.Acknowledge
+	17,  // 24: swarmnet.v1.Command.report_ports:type_name -> swarmnet.v1.ReportPorts
+	19,  // 25: swarmnet.v1.Command.announce_stop:type_name -> swarmnet.v1.AnnounceStop
+	73,  // 26: swarmnet.v1.Command.create_network:type_name -> swarmnet.v1.Network
+	22,  // 27: swarmnet.v1.Command.allocate_network:type_name -> swarmnet.v1.AllocateNetwork
+	23,  // 28: swarmnet.v1.Command.change_subnets:type_name -> swarmnet.v1.ChangeSubnets
+	27,  // 29: swarmnet.v1.Command.finish_subnets:type_name -> swarmnet.v1.FinishSubnets
+	24,  // 30: swarmnet.v1.Command.update_network:type_name -> swarmnet.v1.UpdateNetwork
+	25,  // 31: swarmnet.v1.Command.advance_network:type_name -> swarmnet.v1.AdvanceNetwork
+	26,  // 32: swarmnet.v1.Command.change_endpoint:type_name -> swarmnet.v1.ChangeEndpoint
+	74,  // 33: swarmnet.v1.Command.create_service:type_name -> swarmnet.v1.Service
+	28,  // 34: swarmnet.v1.Command.update_service:type_name -> swarmnet.v1.UpdateService
+	30,  // 35: swarmnet.v1.Command.rollback_service:type_name -> swarmnet.v1.RollbackService
+	31,  // 36: swarmnet.v1.Command.allocate_service:type_name -> swarmnet.v1.AllocateService
+	32,  // 37: swarmnet.v1.Command.set_update_status:type_name -> swarmnet.v1.SetUpdateStatus
+	33,  // 38: swarmnet.v1.Command.release_slot:type_name -> swarmnet.v1.ReleaseSlot
+	38,  // 39: swarmnet.v1.Command.rebalance_service:type_name -> swarmnet.v1.RebalanceService
+	29,  // 40: swarmnet.v1.Command.take_ports:type_name -> swarmnet.v1.TakePorts
+	39,  // 41: swarmnet.v1.Command.put_secret:type_name -> swarmnet.v1.PutSecret
+	40,  // 42: swarmnet.v1.Command.remove_secret:type_name -> swarmnet.v1.RemoveSecret
+	75,  // 43: swarmnet.v1.Command.create_floating:type_name -> swarmnet.v1.FloatingAddress
+	41,  // 44: swarmnet.v1.Command.update_floating:type_name -> swarmnet.v1.UpdateFloating
+	42,  // 45: swarmnet.v1.Command.move_floating:type_name -> swarmnet.v1.MoveFloating
+	48,  // 46: swarmnet.v1.Command.report_floating:type_name -> swarmnet.v1.ReportFloating
+	45,  // 47: swarmnet.v1.Command.report_volumes:type_name -> swarmnet.v1.ReportVolumes
+	43,  // 48: swarmnet.v1.Command.begin_move:type_name -> swarmnet.v1.BeginMove
+	44,  // 49: swarmnet.v1.Command.end_move:type_name -> swarmnet.v1.EndMove
+	76,  // 50: swarmnet.v1.Command.create_task:type_name -> swarmnet.v1.Task
+	50,  // 51: swarmnet.v1.Command.allocate_task:type_name -> swarmnet.v1.AllocateTask
+	51,  // 52: swarmnet.v1.Command.assign_task:type_name -> swarmnet.v1.AssignTask
+	52,  // 53: swarmnet.v1.Command.set_desired:type_name -> swarmnet.v1.SetDesired
+	53,  // 54: swarmnet.v1.Command.update_task_status:type_name -> swarmnet.v1.UpdateTaskStatus
+	54,  // 55: swarmnet.v1.Command.set_task_message:type_name -> swarmnet.v1.SetTaskMessage
+	49,  // 56: swarmnet.v1.Command.give_up_task:type_name -> swarmnet.v1.GiveUpTask
+	34,  // 57: swarmnet.v1.Command.decide_volumes:type_name -> swarmnet.v1.DecideVolumes
+	36,  // 58: swarmnet.v1.Command.forget_volume:type_name -> swarmnet.v1.ForgetVolume
+	37,  // 59: swarmnet.v1.Command.put_image_tag:type_name -> swarmnet.v1.PutImageTag
+	46,  // 60: swarmnet.v1.Command.report_binds:type_name -> swarmnet.v1.ReportBinds
+	47,  // 61: swarmnet.v1.Command.tie_task:type_name -> swarmnet.v1.TieTask
+	57,  // 62: swarmnet.v1.Command.create_attachment:type_name -> swarmnet.v1.CreateAttachment
+	58,  // 63: swarmnet.v1.Command.remove_attachment:type_name -> swarmnet.v1.RemoveAttachment
+	55,  // 64: swarmnet.v1.Command.report_use:type_name -> swarmnet.v1.ReportUse
+	59,  // 65: swarmnet.v1.Command.drain_attachment:type_name -> swarmnet.v1.DrainAttachment
+	77,  // 66: swarmnet.v1.Command.create_admin_cert:type_name -> swarmnet.v1.AdminCert
+	12,  // 67: swarmnet.v1.Command.begin_root_rotation:type_name -> swarmnet.v1.BeginRootRotation
+	70,  // 68: swarmnet.v1.UpdateCluster.spec:type_name -> swarmnet.v1.ClusterSpec
+	78,  // 69: swarmnet.v1.SetTokens.tokens:type_name -> swarmnet.v1.JoinToken
+	72,  // 70: swarmnet.v1.UseToken.node:type_name -> swarmnet.v1.Node
+	79,  // 71: swarmnet.v1.SetGossipKeys.keys:type_name -> swarmnet.v1.GossipKey
+	80,  // 72: swarmnet.v1.UpdateNode.spec:type_name -> swarmnet.v1.NodeSpec
+	81,  // 73: swarmnet.v1.SetNodeRole.role:type_name -> swarmnet.v1.Role
+	81,  // 74: swarmnet.v1.SetNodeCert.role:type_name -> swarmnet.v1.Role
+	82,  // 75: swarmnet.v1.BeginRootRotation.ca:type_name -> swarmnet.v1.CertificateAuthority
+	78,  // 76: swarmnet.v1.BeginRootRotation.tokens:type_name -> swarmnet.v1.JoinToken
+	83,  // 77: swarmnet.v1.OpenSession.description:type_name -> swarmnet.v1.NodeDescription
+	84,  // 78: swarmnet.v1.ReportPorts.ports:type_name -> swarmnet.v1.DegradedPort
+	85,  // 79: swarmnet.v1.ReportPorts.failures:type_name -> swarmnet.v1.PartFailure
+	86,  // 80: swarmnet.v1.ReportPorts.paths:type_name -> swarmnet.v1.PeerPath
+	87,  // 81: swarmnet.v1.ReportPorts.switch_report:type_name -> swarmnet.v1.SwitchReport
+	67,  // 82: swarmnet.v1.MarkNodeDown.since:type_name -> google.protobuf.Timestamp
+	88,  // 83: swarmnet.v1.AllocateNodeIngress.addrs:type_name -> swarmnet.v1.Prefix
+	89,  // 84: swarmnet.v1.AllocateNetwork.subnets:type_name -> swarmnet.v1.Subnet
+	90,  // 85: swarmnet.v1.ChangeSubnets.add:type_name -> swarmnet.v1.IPAMConfig
+	88,  // 86: swarmnet.v1.ChangeSubnets.remove:type_name -> swarmnet.v1.Prefix
+	88,  // 87: swarmnet.v1.ChangeSubnets.automatic:type_name -> swarmnet.v1.Prefix
+	91,  // 88: swarmnet.v1.UpdateNetwork.spec:type_name -> swarmnet.v1.NetworkSpec
+	90,  // 89: swarmnet.v1.UpdateNetwork.ipv6_subnets:type_name -> swarmnet.v1.IPAMConfig
+	88,  // 90: swarmnet.v1.ChangeEndpoint.add_addrs:type_name -> swarmnet.v1.Prefix
+	88,  // 91: swarmnet.v1.FinishSubnets.subnets:type_name -> swarmnet.v1.Prefix
+	92,  // 92: swarmnet.v1.UpdateService.spec:type_name -> swarmnet.v1.ServiceSpec
+	93,  // 93: swarmnet.v1.TakePorts.ports:type_name -> swarmnet.v1.PortSpec
+	92,  // 94: swarmnet.v1.RollbackService.spec:type_name -> swarmnet.v1.ServiceSpec
+	94,  // 95: swarmnet.v1.AllocateService.vips:type_name -> swarmnet.v1.VIP
+	93,  // 96: swarmnet.v1.AllocateService.ports:type_name -> swarmnet.v1.PortSpec
+	95,  // 97: swarmnet.v1.SetUpdateStatus.status:type_name -> swarmnet.v1.UpdateStatus
+	34,  // 98: swarmnet.v1.ReleaseSlot.decision:type_name -> swarmnet.v1.DecideVolumes
+	35,  // 99: swarmnet.v1.DecideVolumes.volumes:type_name -> swarmnet.v1.VolumeChoice
+	96,  // 100: swarmnet.v1.PutImageTag.tag:type_name -> swarmnet.v1.ImageTag
+	97,  // 101: swarmnet.v1.PutSecret.secret:type_name -> swarmnet.v1.Secret
+	98,  // 102: swarmnet.v1.UpdateFloating.spec:type_name -> swarmnet.v1.FloatingSpec
+	99,  // 103: swarmnet.v1.ReportVolumes.reports:type_name -> swarmnet.v1.VolumeReport
+	100, // 104: swarmnet.v1.ReportBinds.reports:type_name -> swarmnet.v1.BindReport
+	101, // 105: swarmnet.v1.ReportFloating.reports:type_name -> swarmnet.v1.FloatingReport
+	67,  // 106: swarmnet.v1.GiveUpTask.since:type_name -> google.protobuf.Timestamp
+	102, // 107: swarmnet.v1.AllocateTask.endpoints:type_name -> swarmnet.v1.Endpoint
+	103, // 108: swarmnet.v1.AssignTask.new_folders:type_name -> swarmnet.v1.Folder
+	104, // 109: swarmnet.v1.SetDesired.desired:type_name -> swarmnet.v1.DesiredState
+	105, // 110: swarmnet.v1.UpdateTaskStatus.status:type_name -> swarmnet.v1.TaskStatus
+	106, // 111: swarmnet.v1.SetTaskMessage.cause:type_name -> swarmnet.v1.Cause
+	56,  // 112: swarmnet.v1.ReportUse.use:type_name -> swarmnet.v1.AddressUse
+	76,  // 113: swarmnet.v1.AddressUse.sandboxes:type_name -> swarmnet.v1.Task
+	102, // 114: swarmnet.v1.AddressUse.endpoints:type_name -> swarmnet.v1.Endpoint
+	107, // 115: swarmnet.v1.AddressUse.networks:type_name -> swarmnet.v1.NetworkAttachment
+	108, // 116: swarmnet.v1.AddressUse.grace:type_name -> google.protobuf.Duration
+	76,  // 117: swarmnet.v1.AddressUse.running:type_name -> swarmnet.v1.Task
+	107, // 118: swarmnet.v1.CreateAttachment.attachment:type_name -> swarmnet.v1.NetworkAttachment
+	61,  // 119: swarmnet.v1.CommandResults.exceptions:type_name -> swarmnet.v1.CommandResult
+	63,  // 120: swarmnet.v1.SnapshotItem.header:type_name -> swarmnet.v1.SnapshotHeader
+	69,  // 121: swarmnet.v1.SnapshotItem.cluster:type_name -> swarmnet.v1.Cluster
+	72,  // 122: swarmnet.v1.SnapshotItem.node:type_name -> swarmnet.v1.Node
+	73,  // 123: swarmnet.v1.SnapshotItem.network:type_name -> swarmnet.v1.Network
+	74,  // 124: swarmnet.v1.SnapshotItem.service:type_name -> swarmnet.v1.Service
+	76,  // 125: swarmnet.v1.SnapshotItem.task:type_name -> swarmnet.v1.Task
+	102, // 126: swarmnet.v1.SnapshotItem.endpoint:type_name -> swarmnet.v1.Endpoint
+	64,  // 127: swarmnet.v1.SnapshotItem.freed:type_name -> swarmnet.v1.FreedAddress
+	65,  // 128: swarmnet.v1.SnapshotItem.entry:type_name -> swarmnet.v1.AppliedEntry
+	66,  // 129: swarmnet.v1.SnapshotItem.footer:type_name -> swarmnet.v1.SnapshotFooter
+	77,  // 130: swarmnet.v1.SnapshotItem.admin_cert:type_name -> swarmnet.v1.AdminCert
+	109, // 131: swarmnet.v1.SnapshotItem.slot:type_name -> swarmnet.v1.Slot
+	97,  // 132: swarmnet.v1.SnapshotItem.secret:type_name -> swarmnet.v1.Secret
+	75,  // 133: swarmnet.v1.SnapshotItem.floating:type_name -> swarmnet.v1.FloatingAddress
+	110, // 134: swarmnet.v1.SnapshotItem.volume:type_name -> swarmnet.v1.VolumeCopy
+	96,  // 135: swarmnet.v1.SnapshotItem.image_tag:type_name -> swarmnet.v1.ImageTag
+	111, // 136: swarmnet.v1.SnapshotItem.bind_source:type_name -> swarmnet.v1.BindSource
+	60,  // 137: swarmnet.v1.AppliedEntry.results:type_name -> swarmnet.v1.CommandResults
+	138, // [138:138] is the sub-list for method output_type
+	138, // [138:138] is the sub-list for method input_type
+	138, // [138:138] is the sub-list for extension type_name
+	138, // [138:138] is the sub-list for extension extendee
+	0,   // [0:138] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_command_proto_init() }
@@ -6502,7 +6570,7 @@ func file_swarmnet_v1_command_proto_init() {
 	file_swarmnet_v1_objects_proto_init()
 	file_swarmnet_v1_secrets_proto_init()
 	file_swarmnet_v1_volumes_proto_init()
-	file_swarmnet_v1_command_proto_msgTypes[3].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[4].OneofWrappers = []any{
 		(*Command_CreateCluster)(nil),
 		(*Command_UpdateCluster)(nil),
 		(*Command_SetTokens)(nil),
@@ -6586,7 +6654,7 @@ func file_swarmnet_v1_command_proto_init() {
 		(*Command_BeginRootRotation)(nil),
 		(*Command_EndRootRotation)(nil),
 	}
-	file_swarmnet_v1_command_proto_msgTypes[61].OneofWrappers = []any{
+	file_swarmnet_v1_command_proto_msgTypes[62].OneofWrappers = []any{
 		(*SnapshotItem_Header)(nil),
 		(*SnapshotItem_Cluster)(nil),
 		(*SnapshotItem_Node)(nil),
@@ -6611,7 +6679,7 @@ func file_swarmnet_v1_command_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_command_proto_rawDesc), len(file_swarmnet_v1_command_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   66,
+			NumMessages:   67,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
