@@ -72,6 +72,14 @@ func (n *Node) checkStorage() {
 	}
 }
 
+// skippedTicks returns the number of ticks that tickLoop has slept through so far. The caller holds mu.
+func (n *Node) skippedTicks() uint64 {
+	if n.lastTick.IsZero() {
+		return 0
+	}
+	return uint64(min(int(time.Since(n.lastTick)/n.cfg.TickInterval), n.sleepTicks))
+}
+
 // catchUp runs the ticks that are due. If the process was suspended, it runs only as many as tickLoop had planned to
 // sleep through. Otherwise the node might start an election although messages of the leader are waiting to be read. The
 // caller holds mu.

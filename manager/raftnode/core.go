@@ -103,7 +103,7 @@ func (c *core) tick() {
 // transferLeadership transfers the leadership to the active voter with the longest log, because this node cannot store
 // entries.
 func (c *core) transferLeadership() {
-	if next, ok := Successor(c.cfg.ID, c.memberStatus(c.raw.Status())); ok {
+	if next, ok := Successor(c.cfg.ID, c.memberStatus(c.raw.Status(), c.ticks)); ok {
 		c.raw.TransferLeader(next.ID)
 	}
 }
@@ -279,7 +279,9 @@ func decodeConfEntry(e *pb.Entry) (*pb.ConfChange, change, error) {
 }
 
 // active reports whether the last message of a member came within an election timeout.
-func (c *core) active(id uint64) bool {
+func (c *core) active(id uint64) bool { return c.activeAt(id, c.ticks) }
+
+func (c *core) activeAt(id, tick uint64) bool {
 	heard, ok := c.heard[id]
-	return id == c.cfg.ID || ok && c.ticks-heard <= uint64(c.cfg.ElectionTicks)
+	return id == c.cfg.ID || ok && tick-heard <= uint64(c.cfg.ElectionTicks)
 }

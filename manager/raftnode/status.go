@@ -28,13 +28,13 @@ func (n *Node) Status() Status {
 	if c.leaderID == c.cfg.ID {
 		out.LeaderAddr = c.cfg.Addr
 	}
-	out.Members = c.memberStatus(st)
+	out.Members = c.memberStatus(st, c.ticks+n.skippedTicks())
 	return out
 }
 
-func (c *core) memberStatus(st raft.Status) (members []Member) {
+func (c *core) memberStatus(st raft.Status, now uint64) (members []Member) {
 	for _, m := range c.members.sorted() {
-		members = append(members, Member{Peer: m.Peer, Voter: m.voter, Active: c.active(m.ID), Match: st.Progress[m.ID].Match})
+		members = append(members, Member{Peer: m.Peer, Voter: m.voter, Active: c.activeAt(m.ID, now), Match: st.Progress[m.ID].Match})
 	}
 	return members
 }
