@@ -39,7 +39,8 @@ type ackBatcher struct {
 }
 
 func newAckBatcher(cfg Config) *ackBatcher {
-	return &ackBatcher{backend: cfg.Backend, batchDelay: cfg.Coalesce, wake: make(chan struct{}, 1),
+	// A commit starts the delays of a round and of a batch together. The round comes first, so the batch has its acks.
+	return &ackBatcher{backend: cfg.Backend, batchDelay: cfg.Coalesce + time.Microsecond, wake: make(chan struct{}, 1),
 		pending: map[model.NodeID]state.Acknowledge{}}
 }
 

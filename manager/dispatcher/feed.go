@@ -10,7 +10,7 @@ import (
 )
 
 // Feed is the protocol state of one session: it knows which assignment set the node has, and computes the next delta.
-// It has no I/O, so a session and a simulation of one share this code. The methods get the newest state of the manager.
+// It has no I/O. The methods get the newest state of the manager.
 type Feed struct {
 	Manager model.NodeID // the manager that holds the session
 	Node    model.NodeID // the node that the session belongs to

@@ -191,8 +191,13 @@ func (s *Server) runLostSessionCloser(ctx context.Context) error {
 			return nil
 		case <-s.sessionEnded:
 		case <-timer.C:
-			timer.Reset(pulse.In(lostSessionInterval))
 		}
+		wake.Sleep(ctx, time.Millisecond) // sessions often end together, and then share an entry
+		select {
+		case <-s.sessionEnded:
+		default:
+		}
+		timer.Reset(pulse.In(lostSessionInterval))
 		if err := s.cfg.Host.Unfit(); err != nil {
 			// This manager's state has stalled, so it does not propose the ends of its sessions. The leader records them.
 			s.EndSessions(err)
