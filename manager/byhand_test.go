@@ -196,7 +196,7 @@ func (h *hosts) powerOff(one *host) {
 }
 
 // round does one round of one kind of a manager's work.
-func (h *hosts) round(one *host, kind int) bool {
+func (h *hosts) round(one *host, kind raftnode.Work) bool {
 	if one.manager == nil || one.paused {
 		return false
 	}

@@ -19,12 +19,19 @@ func (m *Manager) dial(_ context.Context, addr string) (*grpc.ClientConn, error)
 	if !slices.Contains(dialer.Via, addr) {
 		return m.dialDirectly(addr)
 	}
-	options := append(m.cfg.Identity.DialOptions(), grpc.WithContextDialer(dialer.Dial))
-	return grpc.NewClient("passthrough:///"+addr, options...)
+	return m.connect(addr, append(m.cfg.Identity.DialOptions(), grpc.WithContextDialer(dialer.Dial)))
 }
 
 func (m *Manager) dialDirectly(addr string) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+addr, m.cfg.Identity.DialOptions()...)
+	return m.connect(addr, m.cfg.Identity.DialOptions())
+}
+
+// connect makes each connection of a manager.
+func (m *Manager) connect(addr string, options ...[]grpc.DialOption) (*grpc.ClientConn, error) {
+	if sim := m.cfg.Simulator; sim != nil {
+		options = append(options, sim.DialOptions())
+	}
+	return grpc.NewClient("passthrough:///"+addr, slices.Concat(options...)...)
 }
 
 func dialTCP(ctx context.Context, addr string) (net.Conn, error) {

@@ -19,6 +19,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 	"github.com/swarmnet/swarmnet/manager/planner"
+	"github.com/swarmnet/swarmnet/manager/raftnode"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -154,8 +155,8 @@ func (h *history) progress() {
 	case k < 6 && len(h.calls) > 0:
 		h.answer(h.calls[h.rand.IntN(len(h.calls))])
 	default:
-		one, kind := h.some(), h.rand.IntN(4)
-		if disk := kind == 1 || kind == 3; disk && one.slow && h.rand.IntN(50) > 0 {
+		one, kind := h.some(), raftnode.Work(h.rand.IntN(int(raftnode.Rounds)))
+		if disk := kind == raftnode.WorkLog || kind == raftnode.WorkSnapshot; disk && one.slow && h.rand.IntN(50) > 0 {
 			return
 		}
 		h.round(one, kind)

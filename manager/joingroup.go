@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -98,7 +97,7 @@ func (m *Manager) saveJoined(resp *pb.JoinGroupResponse) (startOptions, error) {
 func (m *Manager) requestJoin(ctx context.Context, addr string) (*pb.JoinGroupResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
-	conn, err := grpc.NewClient("passthrough:///"+addr, append(m.cfg.Identity.DialOptions(), m.levelOptions()...)...)
+	conn, err := m.connect(addr, m.cfg.Identity.DialOptions(), m.levelOptions())
 	if err != nil {
 		return nil, err
 	}

@@ -134,6 +134,9 @@ func (l *planLoop) planOnce(ctx context.Context) (pause time.Duration, err error
 		}
 		return time.Minute, nil
 	}
+	if sim := m.cfg.Simulator; sim != nil {
+		sim.Planned(view, now, plan.Commands)
+	}
 	refusal, err := m.proposePlan(ctx, plan, reserved)
 	switch {
 	case err != nil:

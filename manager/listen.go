@@ -1,8 +1,10 @@
 package manager
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"syscall"
 
@@ -14,6 +16,17 @@ import (
 // which every path must carry (RFC 8200 section 5). Connections between nodes must not depend on larger packets getting
 // through.
 const segment = 1220
+
+// openListener opens the manager's listener, whose address is the default for others.
+func (m *Manager) openListener() error {
+	l, err := listen(m.cfg.ListenAddr)
+	if err != nil {
+		return fmt.Errorf("cannot listen on %s: %w", m.cfg.ListenAddr, err)
+	}
+	m.listener = l
+	m.cfg.AdvertiseAddr = cmp.Or(m.cfg.AdvertiseAddr, l.Addr().String())
+	return nil
+}
 
 // listen opens the listener of the API. The option TCP_MAXSEG applies to both directions of its connections (tcp(7)).
 func listen(addr string) (net.Listener, error) {

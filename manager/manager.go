@@ -9,18 +9,14 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/singleflight"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/keepalive"
 
 	"github.com/swarmnet/swarmnet/internal/auth/audit"
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
-	"github.com/swarmnet/swarmnet/internal/rpc/readonly"
-	"github.com/swarmnet/swarmnet/internal/timing/roundtrip"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/controlapi"
 	"github.com/swarmnet/swarmnet/manager/dispatcher"
@@ -62,6 +58,8 @@ type Config struct {
 	Checkup func(context.Context, *pb.CheckupQuestion) (*pb.Checkup, error)
 	// PublishTables publishes a change of the cluster's tables by gossip, while this manager leads. It may be nil.
 	PublishTables func(wire.Delta) error
+	// Simulator is nil outside a simulation.
+	Simulator Simulator
 
 	auditEvery uint64 // see raftnode.Config
 	// beforePlanEntry lets tests commit a change between the view of a plan and one of its entries. It may be nil.
@@ -80,7 +78,7 @@ type Manager struct {
 
 	cfg         Config
 	log         *slog.Logger
-	listener    net.Listener
+	listener    net.Listener // nil in a simulation
 	replica     *replica
 	dispatcher  *dispatcher.Server
 	control     *controlapi.Server
@@ -110,16 +108,14 @@ func New(cfg Config) (*Manager, error) {
 	if cfg.MaxLevel == 0 {
 		cfg.MaxLevel = version.FeatureLevel
 	}
-	l, err := listen(cfg.ListenAddr)
-	if err != nil {
-		return nil, fmt.Errorf("cannot listen on %s: %w", cfg.ListenAddr, err)
-	}
-	if cfg.AdvertiseAddr == "" {
-		cfg.AdvertiseAddr = l.Addr().String()
-	}
 	m := &Manager{
-		cfg: cfg, log: cfg.Logger, listener: l, replica: newReplica(),
+		cfg: cfg, log: cfg.Logger, replica: newReplica(),
 		removed: make(chan struct{}), ready: make(chan struct{}), successor: make(chan uint64, 1),
+	}
+	if sim := cfg.Simulator; sim != nil {
+		m.replica.clock.readHost, m.replica.simulator = sim.ReadClock, sim
+	} else if err := m.openListener(); err != nil {
+		return nil, err
 	}
 	m.replica.evidence.log = m.log
 	m.checkups.wanted = make(chan struct{})
@@ -173,7 +169,9 @@ func (m *Manager) Raft() raftnode.Status {
 // Run takes part in the group and serves the APIs. It returns nil when ctx ends or the manager is removed (see
 // Removed), and an error after a failure that the manager cannot recover from.
 func (m *Manager) Run(ctx context.Context) error {
-	defer m.listener.Close()
+	if m.listener != nil {
+		defer m.listener.Close()
+	}
 	s, err := m.loadOrJoin(ctx)
 	if err != nil {
 		return err
@@ -181,13 +179,17 @@ func (m *Manager) Run(ctx context.Context) error {
 	self := raftnode.Peer{ID: s.ID, NodeID: string(m.cfg.Identity.NodeID()), Addr: m.cfg.AdvertiseAddr}
 	cluster := string(m.cfg.Identity.ClusterID())
 	carrier := transport.New(transport.Config{ClusterID: cluster, Self: self, Dial: m.dialMember, Epoch: m.epoch, Refused: m.checkRefusal, Logger: m.log})
-	node, err := raftnode.Open(raftnode.Config{
+	raft := raftnode.Config{
 		ID: self.ID, NodeID: self.NodeID, Addr: self.Addr, ClusterID: cluster,
 		FS: timedFS{m.cfg.FS, &m.replica.counters.syncs}, Dir: s.raftDir(m.cfg.DataDir), Key: s.Key,
 		StateMachine: m.replica, Transport: carrier, Logger: m.log, Bootstrap: s.Bootstrap, Peers: s.peers,
 		HeartbeatTicks: 3, // each heartbeat wakes every manager, which is a third of the load of idle ones
 		AuditEvery:     m.cfg.auditEvery, Build: version.Version + " " + version.Commit,
-	})
+	}
+	if sim := m.cfg.Simulator; sim != nil {
+		sim.ConfigureRaft(&raft)
+	}
+	node, err := raftnode.Open(raft)
 	if err != nil {
 		return err
 	}
@@ -249,60 +251,6 @@ func (m *Manager) start(ctx context.Context) error {
 	}
 }
 
-// streamWorkers is the number of goroutines that serve one call after the other. Others serve a single call, for which
-// their stack has to grow each time.
-const streamWorkers = 64
-
-// serve serves the APIs on the listener until ctx ends.
-func (m *Manager) serve(ctx context.Context, raft pb.RaftServer) error {
-	guard := m.Guard()
-	contain := readonly.Options(guard.Rules, m.cfg.Logger)
-	opts := append(slices.Concat(guard.Options(), m.levelGuard(), contain, m.cfg.Identity.ServerOptions(), StandardOptions()),
-		grpc.KeepaliveParams(keepalive.ServerParameters{Time: 10 * time.Second, Timeout: roundtrip.Gap}),
-		grpc.NumStreamWorkers(streamWorkers), grpc.ChainUnaryInterceptor(m.ServeOnce))
-	s := grpc.NewServer(opts...)
-	pb.RegisterCAServer(s, m.ca)
-	pb.RegisterControlServer(s, m.ControlServer())
-	pb.RegisterAccessServer(s, m.AccessServer())
-	pb.RegisterArchiveServer(s, m.ArchiveServer())
-	pb.RegisterAutolockServer(s, m.AutolockServer())
-	pb.RegisterDiagnosisServer(s, m.DiagnosisServer())
-	pb.RegisterDispatcherServer(s, m.dispatcher)
-	pb.RegisterImageTagsServer(s, m.ImageTagsServer())
-	pb.RegisterImageUseServer(s, m.ImageUseServer())
-	pb.RegisterPresenceServer(s, m.dispatcher.PresenceServer())
-	pb.RegisterRaftMembershipServer(s, membershipServer{m: m})
-	pb.RegisterRaftServer(s, raft)
-	pb.RegisterRelayServer(s, m.relay)
-	pb.RegisterSuccessionServer(s, successionServer{m: m})
-	ServeStandard(s, m.Health)
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error {
-		if err := s.Serve(m.listener); !errors.Is(err, grpc.ErrServerStopped) { // stopped before it started
-			return err
-		}
-		return nil
-	})
-	g.Go(func() error {
-		m.serveSecond(s)
-		return nil
-	})
-	g.Go(func() error {
-		<-ctx.Done()
-		if m.hasLeftGroup() {
-			m.finishCalls(s)
-		}
-		// Sessions and watches never end by themselves. Their clients reconnect to another manager.
-		s.Stop()
-		return nil
-	})
-	return g.Wait()
-}
-
-// MaxMessage limits the size of received messages, including those of unknown callers. The largest valid ones come from
-// members of the group.
-const MaxMessage = 16 << 20 // bytes
-
 // raftCaller returns the id of the node that calls the Raft service, and whether its certificate has expired.
 func raftCaller(ctx context.Context) (nodeID string, expired bool) {
 	p := rpcauth.Peer(ctx)
@@ -312,7 +260,7 @@ func raftCaller(ctx context.Context) (nodeID string, expired bool) {
 // dialMember opens a connection for raft. It accepts an expired certificate if the node is a member of the group. After
 // a long power failure all certificates may have expired, and the managers need each other to renew them.
 func (m *Manager) dialMember(_ context.Context, addr string) (*grpc.ClientConn, error) {
-	return grpc.NewClient("passthrough:///"+addr, append(m.cfg.Identity.MemberDialOptions(m.isMember), m.levelOptions()...)...)
+	return m.connect(addr, m.cfg.Identity.MemberDialOptions(m.isMember), m.levelOptions())
 }
 
 // isMember reports whether a node is in the group of managers.

@@ -412,7 +412,7 @@ func (h *history) loseOthers() {
 		h.kill(one)
 	}
 	h.note("%s goes on alone", left)
-	out, err := ForceNewCluster(Recovery{FS: left.disk, DataDir: managerDir, Addr: left.addr, Now: time.Now(), segmentSize: 16 << 10}, left.identity)
+	out, err := ForceNewCluster(Recovery{FS: left.disk, DataDir: managerDir, Addr: left.addr, Now: time.Now(), SegmentSize: 16 << 10}, left.identity)
 	if err != nil {
 		h.t.Fatal(err)
 	}
@@ -432,7 +432,7 @@ func (h *history) loseAll() {
 	h.note("%s gets the backup", first)
 	cluster, _ := copied.Cluster()
 	id, node := h.newNode(cluster, first)
-	out, err := Restore(Recovery{FS: first.disk, DataDir: managerDir, Addr: first.addr, Now: time.Now(), segmentSize: 16 << 10}, copied, node)
+	out, err := Restore(Recovery{FS: first.disk, DataDir: managerDir, Addr: first.addr, Now: time.Now(), SegmentSize: 16 << 10}, copied, node)
 	if err != nil {
 		h.t.Fatal(err)
 	}

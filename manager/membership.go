@@ -99,5 +99,5 @@ func (m *Manager) toLeader() (*grpc.ClientConn, error) {
 	case st.Leader == 0 || st.LeaderAddr == "":
 		return nil, status.Error(codes.Unavailable, noQuorum(st))
 	}
-	return grpc.NewClient("passthrough:///"+st.LeaderAddr, append(m.cfg.Identity.DialOptions(), m.levelOptions()...)...)
+	return m.connect(st.LeaderAddr, m.cfg.Identity.DialOptions(), m.levelOptions())
 }

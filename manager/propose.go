@@ -128,6 +128,9 @@ func (m *Manager) encodeEntry(by caller, b state.Batch) (data []byte, n int, err
 func (m *Manager) proposeEntry(ctx context.Context, node *raftnode.Node, id *[16]byte, data []byte) ([]state.Result, error) {
 	ctx, cancel := lag.WithTimeout(ctx, answerTimeout)
 	defer cancel()
+	if sim := m.cfg.Simulator; sim != nil {
+		sim.AwaitTurn(ctx, data)
+	}
 	start := time.Now()
 	v, err := node.ProposeAs(ctx, id, data)
 	m.replica.counters.noteProposal(start, err)

@@ -27,8 +27,8 @@ type Recovery struct {
 	MaxLevel uint32
 	// Trial is that of state.RecoverConfig. It is only for a Restore.
 	Trial *model.Cluster
-
-	segmentSize int64 // see raftnode.Config
+	// SegmentSize is that of raftnode.Config.
+	SegmentSize int64
 }
 
 // Recovered describes the cluster after a recovery.
@@ -127,7 +127,7 @@ func (r Recovery) succeed(from *state.State, node model.Node, members []raftnode
 	}
 	err = raftnode.Seed(raftnode.Config{
 		FS: r.FS, Dir: s.raftDir(r.DataDir), Key: s.Key, ID: s.ID, NodeID: string(node.ID), Addr: r.Addr, ClusterID: string(cluster.ID),
-		SegmentSize: r.segmentSize,
+		SegmentSize: r.SegmentSize,
 	}, next.State.Snapshot(), members)
 	return out, s, err
 }

@@ -213,7 +213,7 @@ func TestForceIsWholeOrNothing(t *testing.T) {
 	}
 	first, _, _ := state.Apply(state.New(), state.CreateCluster{Cluster: cluster}, state.Meta{At: time.Now()})
 	disk := vfs.NewMem()
-	r := Recovery{FS: disk, DataDir: "m", Addr: "192.0.2.1:4747", Now: time.Now(), segmentSize: 4096}
+	r := Recovery{FS: disk, DataDir: "m", Addr: "192.0.2.1:4747", Now: time.Now(), SegmentSize: 4096}
 	if _, err := Restore(r, first, node); err != nil {
 		t.Fatal(err)
 	}
@@ -255,7 +255,7 @@ func TestForceOnFullDisk(t *testing.T) {
 	}
 	first, _, _ := state.Apply(state.New(), state.CreateCluster{Cluster: cluster}, state.Meta{At: time.Now()})
 	disk := vfs.NewMem()
-	r := Recovery{FS: disk, DataDir: "m", Addr: "192.0.2.1:4747", Now: time.Now(), segmentSize: 4096}
+	r := Recovery{FS: disk, DataDir: "m", Addr: "192.0.2.1:4747", Now: time.Now(), SegmentSize: 4096}
 	if _, err := Restore(r, first, node); err != nil {
 		t.Fatal(err)
 	}

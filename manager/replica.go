@@ -27,8 +27,9 @@ type replica struct {
 	changes *ring[state.Event]
 	clock   *lockedClock
 
-	counters counters
-	evidence *evidence
+	counters  counters
+	evidence  *evidence
+	simulator Simulator // may be nil
 }
 
 func newReplica() *replica {
@@ -64,6 +65,9 @@ func (r *replica) Apply(entries []raftnode.Entry) ([]any, error) {
 			return nil, fmt.Errorf("entry %d of the log cannot be applied: %w", e.Index, err)
 		}
 		out[i], at = results, b.At
+		if r.simulator != nil {
+			r.simulator.Applied(e.Index, b, results, changes)
+		}
 		events = slices.Grow(events, len(changes))
 		for _, c := range changes {
 			upTo = c.Revision

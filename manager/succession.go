@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
@@ -156,7 +155,7 @@ func (m *Manager) announceTo(ctx context.Context, f formerManager) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	conn, err := grpc.NewClient("passthrough:///"+f.Addr, m.cfg.Identity.MemberDialOptions(func(id model.NodeID) bool { return id == f.Node })...)
+	conn, err := m.connect(f.Addr, m.cfg.Identity.MemberDialOptions(func(id model.NodeID) bool { return id == f.Node }))
 	if err != nil {
 		return true
 	}

@@ -3,6 +3,7 @@ package session
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
@@ -10,6 +11,13 @@ import (
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
+
+// BindWatcher examines the sources of bind mounts: see hostpath.Watcher.
+type BindWatcher interface {
+	Watch(paths map[string]bool, unused []string, only bool)
+	Refresh(paths map[string]bool) []model.BindReport
+	Find(*pb.FindPathsRequest) *pb.NodePaths
+}
 
 // bindOutbox has the reports about the sources of bind mounts. A new stream gets all again before any status of a task,
 // because the last one may have lost the report of a task's last writes.
@@ -27,7 +35,8 @@ func (o *bindOutbox) put(r model.BindReport) {
 func (o *bindOutbox) newStream() { o.unsent = maps.Clone(o.all) }
 
 func (o *bindOutbox) takeMessages() (out []*pb.AgentMessage) {
-	for part := range slices.Chunk(slices.Collect(maps.Values(o.unsent)), limits.BindsInReport) {
+	byPath := func(a, b model.BindReport) int { return strings.Compare(a.Path, b.Path) }
+	for part := range slices.Chunk(slices.SortedFunc(maps.Values(o.unsent), byPath), limits.BindsInReport) {
 		m := &pb.BindReports{Reports: wire.BindReportsToProto(part)}
 		out = append(out, &pb.AgentMessage{Message: &pb.AgentMessage_Binds{Binds: m}})
 	}

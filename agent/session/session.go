@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/swarmnet/swarmnet/agent/executor"
-	"github.com/swarmnet/swarmnet/internal/storage/hostpath"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 	"github.com/swarmnet/swarmnet/internal/timing/lag"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
@@ -42,6 +41,8 @@ type Config struct {
 	Describe func() model.NodeDescription
 	// Path is the file for the last set. If it is empty, the set is not saved.
 	Path string
+	// Last is the set to begin with if Path is empty. It may be nil.
+	Last *model.AssignmentSet
 	// Journal is the file for the changes that Path does not have yet. It belongs in a directory in memory. If it is
 	// empty, a daemon that was killed may start from an older set than it has applied.
 	Journal string
@@ -76,7 +77,7 @@ type Config struct {
 	// VolumeSizes answers the question of that name. It may be nil.
 	VolumeSizes func(ctx context.Context, names []string) map[string]uint64
 	// Binds examines the sources of bind mounts, and passes its reports to Session.Bind. It may be nil.
-	Binds *hostpath.Watcher
+	Binds BindWatcher
 	// CallBack answers the question of that name. It may be nil.
 	CallBack func(context.Context, *pb.CallBackQuestion) error
 	// Images and KeepImage answer the questions of these names. They may be nil.
@@ -89,6 +90,8 @@ type Config struct {
 	Node    model.NodeID
 	Removed func(by string)
 	Logger  *slog.Logger
+	// Rand chooses the first manager, and the pauses between attempts. It may be nil.
+	Rand *rand.Rand
 }
 
 // Session has the last assignments from the managers, and the reports that must still be sent to them.
@@ -148,7 +151,13 @@ func New(cfg Config) *Session {
 	s.unsaved = make(chan struct{}, 1)
 	s.lagging = make(chan struct{}, 1)
 	s.given = slices.Clone(cfg.Managers)
+	if cfg.Rand == nil {
+		s.cfg.Rand = rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
+	}
 	if cfg.Path == "" {
+		if cfg.Last != nil {
+			s.set, s.have = *cfg.Last, true
+		}
 		return s
 	}
 	var f Fold
@@ -346,7 +355,7 @@ const (
 // connect opens a stream to one manager after another. If a stream succeeded and there are several managers, it tries
 // the next one at once. Otherwise it waits as pause says.
 func (s *Session) connect(ctx context.Context, save chan<- struct{}) {
-	failures, next := 0, rand.IntN(1<<16)
+	failures, next := 0, s.cfg.Rand.IntN(1<<16)
 	var lastErr string
 	timeout := welcomeTimeout
 	for ctx.Err() == nil {
@@ -380,19 +389,19 @@ func (s *Session) connect(ctx context.Context, save chan<- struct{}) {
 			}
 		}
 		failures++
-		wake.Sleep(ctx, pause(failures, len(addrs)))
+		wake.Sleep(ctx, s.pause(failures, len(addrs)))
 	}
 }
 
 // pause returns the delay after a number of failures in a row. It is at most 20 ms until every manager has been tried
 // once. Then it doubles up to 1 s, and after 30 failures up to 5 s. Up to half of it is random.
-func pause(failures, managers int) time.Duration {
+func (s *Session) pause(failures, managers int) time.Duration {
 	most := time.Second
 	if failures > 30 {
 		most = 5 * time.Second
 	}
 	d := min(most, 20*time.Millisecond<<min(max(0, failures-managers), 10))
-	return d/2 + rand.N(d/2+1)
+	return d/2 + time.Duration(s.cfg.Rand.Int64N(int64(d/2+1)))
 }
 
 // Follow adds addresses of managers to try, in addition to the known ones.

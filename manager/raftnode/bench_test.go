@@ -34,18 +34,22 @@ type pipe struct {
 
 func (p pipe) Run(ctx context.Context, r Receiver) error {
 	q := p.net.nodes[p.id]
-	return loop(ctx, q.wake, func() (bool, error) {
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-q.wake:
+		}
 		for _, b := range q.take() {
 			m := &pb.Message{}
 			if err := proto.Unmarshal(b, m); err != nil {
-				return false, err
+				return err
 			}
 			if err := r.Step(m); err != nil {
-				return false, err
+				return err
 			}
 		}
-		return !q.empty(), nil
-	})
+	}
 }
 
 func (p pipe) Send(to Peer, msgs []*pb.Message) {

@@ -116,7 +116,7 @@ func (c *chaos) progress() {
 		c.deliver(at)
 		return
 	}
-	c.step(c.some().id, c.r.IntN(4))
+	c.step(c.some().id, Work(c.r.IntN(int(Rounds))))
 }
 
 func (c *chaos) fault() {

@@ -225,10 +225,9 @@ func (g *group) crash(id uint64, r *rand.Rand) {
 func (g *group) ids() []uint64 { return slices.Sorted(maps.Keys(g.nodes)) }
 
 // step does one round of one kind of a node's work. It returns false if there was nothing to do.
-func (g *group) step(id uint64, kind int) bool {
+func (g *group) step(id uint64, kind Work) bool {
 	m := g.nodes[id]
-	const logRound = 1
-	if m.node == nil || m.hangs && kind == logRound {
+	if m.node == nil || m.hangs && kind == WorkLog {
 		return false
 	}
 	n := m.node

@@ -59,10 +59,10 @@ func (n *Node) Run(ctx context.Context) error {
 	g, gctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.cfg.Transport.Run(gctx, n) })
 	g.Go(func() error { return n.tickLoop(gctx) })
-	g.Go(func() error { return loop(gctx, n.work, n.stepRaft) })
-	g.Go(func() error { return loop(gctx, n.appends.wake, n.stepLog) })
-	g.Go(func() error { return loop(gctx, n.applies.wake, n.stepApply) })
-	g.Go(func() error { return loop(gctx, n.images.wake, n.stepSnapshot) })
+	g.Go(func() error { return n.loop(gctx, WorkRaft, n.work) })
+	g.Go(func() error { return n.loop(gctx, WorkLog, n.appends.wake) })
+	g.Go(func() error { return n.loop(gctx, WorkApply, n.applies.wake) })
+	g.Go(func() error { return n.loop(gctx, WorkSnapshot, n.images.wake) })
 	// Waiting callers must get their error without waiting for the other goroutines to end.
 	g.Go(func() error {
 		<-gctx.Done()
@@ -80,17 +80,20 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
-// loop waits until it is woken, and then calls step until no work is left.
-func loop(ctx context.Context, woken <-chan struct{}, step func() (bool, error)) error {
+// loop waits until it is woken, and then does rounds of one kind of work until none is left.
+func (n *Node) loop(ctx context.Context, kind Work, woken <-chan struct{}) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-woken:
 		}
+		if n.cfg.AwaitTurn != nil {
+			n.cfg.AwaitTurn(ctx, kind)
+		}
 		for more := true; more && ctx.Err() == nil; {
 			var err error
-			if more, err = step(); err != nil {
+			if more, err = n.Round(kind); err != nil {
 				return err
 			}
 		}

@@ -71,7 +71,7 @@ func TestSlowDiskOfTheLeader(t *testing.T) {
 		for range 20 {
 			g.step(1, 0)
 			for _, id := range []uint64{2, 3} {
-				for kind := range 4 {
+				for kind := range Work(4) {
 					g.step(id, kind)
 				}
 			}

@@ -161,6 +161,9 @@ type Config struct {
 	AuditEvery uint64 // entries, default 1000
 	AuditTicks uint64 // default 600
 	Build      string
+
+	// AwaitTurn lets a simulation choose the order of the goroutines of Run. Each calls it before it works. It may be nil.
+	AwaitTurn func(context.Context, Work)
 }
 
 func (c *Config) defaults() {

@@ -144,7 +144,7 @@ func TestReadAfterRestartAlone(t *testing.T) {
 		if step == 1000 {
 			t.Fatal("no answer")
 		}
-		g.step(1, step%3)
+		g.step(1, Work(step%3))
 	}
 }
 
@@ -233,7 +233,7 @@ func TestInstallAfterWhatWaits(t *testing.T) {
 			busy = len(g.net) > 0
 			for _, id := range g.ids() {
 				for kind := range 4 {
-					busy = (id != 3 || kind != 2) && g.step(id, kind) || busy
+					busy = (id != 3 || kind != 2) && g.step(id, Work(kind)) || busy
 				}
 			}
 			for len(g.net) > 0 {
