@@ -52,7 +52,7 @@ test-unit: ## the quick tests that need no namespaces
 	.ci/test unit
 test-kernel: ## the quick tests of kernel code; SUITE=large-path
 	.ci/test kernel $(SUITE)
-test-simulation: ## the first and the known seeds of the simulated cluster; SUITE=new
+test-simulation: ## the scripts of the simulated cluster; SUITE=new tries new seeds
 	.ci/test simulation $(SUITE)
 test-seeds: ## the unit tests and simulations at their full size, with new seeds
 	.ci/test seeds

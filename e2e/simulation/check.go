@@ -22,23 +22,27 @@ const (
 	// steady is the corresponding time after a node's failure. It is longer than the detection of a dead node and the
 	// changes that follow.
 	steady = 6 * time.Second
-	// behind is the maximum age of the managers' state that a node knows.
-	behind = 300 * time.Millisecond
 )
 
 // look checks on every node the conditions that must hold at any time.
 func (w *World) look() {
-	if w.data != nil {
-		w.renewLeases()
-		return
+	if w.judgesNetworks() {
+		w.checkTablesAtRest()
 	}
 	for _, client := range some(w, w.watched()) {
-		if d := client.daemon; d != nil && d.have && d.names != nil && w.now-d.since > nameDelay {
+		if d := client.daemon; d != nil && d.have && d.names != nil && w.now-d.since > nameDelay && d.isDueForLook() {
+			d.looked = w.now
 			for _, id := range some(w, sorted(d.planned.Services)) {
 				d.lookAt(d.planned.Services[id])
 			}
 		}
 	}
+}
+
+// isDueForLook reports whether a node has changed since the last look at it, or that is a while ago.
+func (d *daemon) isDueForLook() bool {
+	age := d.w.now - d.looked
+	return age >= nameDelay || age >= 2*lookEvery && d.kernel.at > d.looked
 }
 
 // some returns all that a check could look at, but in a large cluster only a few in a row, from a random place on.
@@ -83,8 +87,8 @@ func (d *daemon) lookAt(s model.Service) {
 	// if its address or network clashes with one that the node still uses. A task whose network has closed while its node
 	// was down has none, and is being replaced.
 	living = slices.DeleteFunc(d.living(s.ID, d.kernel.set), func(a alive) bool {
-		t, _ := d.w.group.truth().Task(a.ep.Task)
-		return (d.kernel.set.TablesRevision != 0 || t.Displaced && d.w.protections != nil) && !a.ep.DefaultRoute
+		t, _ := d.w.truth().Task(a.ep.Task)
+		return (d.kernel.set.TablesRevision != 0 || t.Displaced) && !a.ep.DefaultRoute
 	})
 	// A restore may bring back a removed service. Its ports follow the plan with the kernel's next pass.
 	isBeingRestored := d.kernel.set.Services[s.ID].Removing
@@ -107,7 +111,8 @@ func (d *daemon) settled() bool {
 	if d.w.now-d.w.ended < time.Second {
 		return false
 	}
-	if d.planned.TablesRevision != 0 && d.w.now < d.gossip.stalledUntil { // it has no other source of news
+	followsTables := d.planned.TablesRevision != 0 || d.kernel.set.TablesRevision != 0
+	if followsTables && d.w.now < d.gossip.stalledUntil { // it has no other source of news
 		return false
 	}
 	for _, n := range d.w.nodes {
@@ -140,7 +145,7 @@ func (d *daemon) living(id model.ServiceID, set model.AssignmentSet) []alive {
 		}
 		r := on.daemon.runners[ep.Task]
 		l := on.loads[ep.Task]
-		if r != nil && l != nil && l.listens && !l.status.Stopping && d.w.now-l.since > nameDelay && r.rows[ep.ID] == gossip.EndpointReady {
+		if r != nil && l != nil && l.listens && !l.status.Stopping && d.w.now-r.rowsSince > nameDelay && r.rows[ep.ID] == gossip.EndpointReady {
 			out = append(out, alive{ep, ep.TaskName})
 		}
 	}

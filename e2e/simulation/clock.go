@@ -2,21 +2,54 @@ package simulation
 
 import (
 	"container/heap"
+	"hash/crc32"
 	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing/synctest"
 	"time"
+
+	"github.com/swarmnet/swarmnet/internal/timing/pulse"
+	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
-// clock is virtual time with a heap of future events.
+// clock runs events in the virtual time of a synctest bubble. The product's goroutines live in that bubble, too.
+//
+// An event runs only while all of them wait. They reach the simulation only through post, so Go's scheduler has no say
+// in the order of events. Each event and each output has its own seed for rnd. So a message that a goroutine sends only
+// sometimes, as it ends, changes nothing else.
 type clock struct {
-	rnd    *rand.Rand
-	now    time.Duration // since the start of the run
-	queue  events
-	serial uint64
+	seed uint64
+	// seedCrypto seeds crypto/rand, from which the product takes its ids, its keys and the timeouts of elections.
+	seedCrypto func(uint64)
+	noise      *rand.PCG // the source of rnd
+	rnd        *rand.Rand
+	began      time.Time
+	now        time.Duration // since began
+	queue      events
+	serial     uint64
+	timer      *time.Timer
+	hadOutputs bool // since the last sleep
+
+	mu      sync.Mutex
+	outputs []output
+	posted  chan struct{}
+}
+
+// onlyForOrder begins the part of a source that does not seed the delays.
+const onlyForOrder = "\x00"
+
+// output is something that a goroutine of the product has done.
+type output struct {
+	source string // orders the outputs of different goroutines
+	do     func()
 }
 
 type event struct {
 	at     time.Duration
 	serial uint64
+	seed   uint64
 	do     func()
 }
 
@@ -36,14 +69,20 @@ func (e *events) Pop() any {
 	return last
 }
 
-// began is the wall-clock time at the start of the run.
-var began = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+func newClock(seed uint64, seedCrypto func(uint64)) *clock {
+	pulse.Join() // otherwise the phase of the product's timers would depend on the start of the process
+	noise := rand.NewPCG(seed, 0)
+	return &clock{
+		seed: seed, seedCrypto: seedCrypto, noise: noise, rnd: rand.New(noise),
+		began: time.Now(), timer: time.NewTimer(0), posted: make(chan struct{}, 1),
+	}
+}
 
-func (c *clock) time() time.Time { return began.Add(c.now) }
+func (c *clock) time() time.Time { return c.began.Add(c.now) }
 
 func (c *clock) after(d time.Duration, do func()) {
 	c.serial++
-	heap.Push(&c.queue, event{at: c.now + d, serial: c.serial, do: do})
+	heap.Push(&c.queue, event{at: c.now + d, serial: c.serial, seed: c.rnd.Uint64(), do: do})
 }
 
 // every calls do in each period d. The first call is at a random time within the first period.
@@ -58,13 +97,67 @@ func (c *clock) between(from, to time.Duration) time.Duration {
 	return from + time.Duration(c.rnd.Int64N(int64(max(1, to-from))))
 }
 
-// run advances the time by d and runs the events in that time.
-func (c *clock) run(d time.Duration) {
-	end := c.now + d
-	for len(c.queue) > 0 && c.queue[0].at <= end {
-		e := heap.Pop(&c.queue).(event)
-		c.now = e.at
-		e.do()
+// post lets the simulation call do, before the next event. Any goroutine may call it.
+func (c *clock) post(source string, do func()) {
+	c.mu.Lock()
+	c.outputs = append(c.outputs, output{source, do})
+	c.mu.Unlock()
+	wake.Up(c.posted)
+}
+
+// takeOutputs returns when the product's goroutines wait, and all their outputs are handled.
+func (c *clock) takeOutputs() {
+	for synctest.Wait(); len(c.outputs) > 0; synctest.Wait() {
+		outputs := c.outputs
+		c.outputs, c.hadOutputs = nil, true
+		<-c.posted
+		slices.SortStableFunc(outputs, func(a, b output) int { return strings.Compare(a.source, b.source) })
+		for _, o := range outputs {
+			name, _, _ := strings.Cut(o.source, onlyForOrder)
+			c.noise.Seed(c.seed^uint64(crc32.ChecksumIEEE([]byte(name))), uint64(c.now))
+			o.do()
+			synctest.Wait()
+		}
 	}
-	c.now = end
+}
+
+// run advances the time by d. An event must not call it.
+func (c *clock) run(d time.Duration) { c.runUntil(d, func() bool { return false }) }
+
+// runUntil advances the time until done returns true, by most at most. It reports whether done has.
+func (c *clock) runUntil(most time.Duration, done func() bool) bool {
+	end := c.now + most
+	defer c.noise.Seed(c.seed, c.rnd.Uint64()) // for the caller
+	for c.takeOutputs(); !done(); c.takeOutputs() {
+		next := end
+		if len(c.queue) > 0 {
+			next = min(end, c.queue[0].at)
+		}
+		switch {
+		case len(c.queue) > 0 && c.queue[0].at <= c.now:
+			e := heap.Pop(&c.queue).(event)
+			c.noise.Seed(c.seed, e.seed)
+			e.do()
+		case c.now >= end:
+			return false
+		default:
+			c.sleep(next - c.now)
+		}
+	}
+	return true
+}
+
+// sleep lets the product's timers run. It returns early if one of them causes an output.
+func (c *clock) sleep(d time.Duration) {
+	if c.hadOutputs { // otherwise the product has hardly drawn anything, and seeding is slow
+		c.hadOutputs = false
+		c.seedCrypto(c.seed<<40 ^ uint64(c.now))
+	}
+	c.timer.Reset(d)
+	select {
+	case <-c.timer.C:
+	case <-c.posted:
+		wake.Up(c.posted) // for takeOutputs
+	}
+	c.now = time.Since(c.began)
 }

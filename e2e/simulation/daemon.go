@@ -1,6 +1,9 @@
 package simulation
 
 import (
+	"context"
+	"log/slog"
+	"testing/synctest"
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/desired"
@@ -14,38 +17,39 @@ import (
 
 // These are the delays of an agent.
 const (
-	pauseFirst, pauseLast = 20 * time.Millisecond, time.Second // between attempts to open a session
-	welcomeWithin         = 3 * time.Second
-	planAfter             = 5 * time.Millisecond
+	planAfter = 5 * time.Millisecond
 	// An agent pauses for twice the time of its last plan. That is taken to depend on the size of its set.
 	pausePerObject, mostPause = 25 * time.Microsecond, 100 * time.Millisecond
 	kernelFirst, kernelLast   = 5 * time.Millisecond, 150 * time.Millisecond // until the desired state is applied
 	lookAgainEvery            = 5 * time.Second
 )
 
-// daemon is a node's agent from its start to its end.
+// daemon is a node's agent and manager from its start to its end.
 type daemon struct {
 	*node
-	since    time.Duration
-	fold     session.Fold
+	ctx    context.Context
+	cancel context.CancelFunc
+	since  time.Duration
+
+	host        *managerHost // nil unless it runs a manager
+	wantedRole  model.Role
+	newestEpoch uint64 // of the cluster, if a successor has announced it
+	isRenewing  bool   // its certificate
+
+	session  *session.Session
 	assigned model.AssignmentSet // from the managers, or from the disk
 	set      model.AssignmentSet // assigned, advanced by the gossip tables
 	have     bool                // whether there is a set
 	live     bool                // a manager has sent set since this start
 	epoch    uint64
-	outbox   session.Outbox
-	stream   *stream       // to a manager, or nil
-	welcomed bool          // the manager has accepted the session
-	sessions time.Duration // time when it did so
-	next     int
-	told     uint64 // last revision acknowledged on the stream
-	asked    bool   // a complete set has been requested
+	peer     *node // the manager of its session, or nil
 
+	leases        map[model.TaskID]time.Duration // when each began
+	renewsLeases  bool
+	paths         []model.PeerPath
 	switchReport  model.SwitchReport
 	retestsSwitch bool // reportSwitch is due again
 
-	confirmed  uint64 // revision of the last heartbeat
-	confirms   bool   // the stream has had one
 	follower   tables.Follower
 	tablesDue  time.Time
 	publisher  tables.Publisher
@@ -63,18 +67,17 @@ type daemon struct {
 	reading  *changes.Step // of the last plan
 	planner  desired.Planner
 	book     records.Book
+	looked   time.Duration // see look
 	paused   time.Duration // no plan begins before
 	planning bool
 	applying bool
 	dirty    bool
 	uses     inventory.Uses
-	reports  inventory.Outbox
-	former   []model.NodeID
 }
 
 func newDaemon(n *node) *daemon {
-	d := &daemon{node: n, since: n.w.now, runners: map[model.TaskID]*runner{}, next: n.w.rnd.IntN(16)}
-	d.assigned, d.set, d.have = n.disk, n.disk, n.saved
+	d := &daemon{node: n, since: n.w.now, runners: map[model.TaskID]*runner{}, wantedRole: n.identity.Role()}
+	d.ctx, d.cancel = context.WithCancel(n.w.ctx)
 	d.dropped, d.lastKnown = map[model.EndpointID]uint64{}, map[model.ServiceID]model.Service{}
 	d.gossip = newGossiper(d)
 	d.endpoints.Rows = d.gossip
@@ -82,13 +85,22 @@ func newDaemon(n *node) *daemon {
 }
 
 func (d *daemon) begin() {
-	if d.w.data != nil {
-		d.openVolumes()
-	}
-	d.changed()
-	d.connect(0)
+	d.followRole()
+	d.newSession()
+	d.openVolumes()
+	d.runSession()
 	d.periodic(lookAgainEvery, d.changed)
+	d.periodic(leaseInterval, d.renewLeases)
 	d.gossip.begin()
+}
+
+func (d *daemon) hasEnded() bool { return d != d.node.daemon && d != d.node.hung }
+
+func (d *daemon) logger() *slog.Logger {
+	if d.w.details == nil {
+		return slog.New(slog.DiscardHandler)
+	}
+	return d.w.details.With("node", d.name)
 }
 
 // guard returns a function that calls do if this daemon is still running.
@@ -101,6 +113,18 @@ func (d *daemon) guard(do func()) func() {
 			do()
 		}
 	}
+}
+
+// post lets one of the daemon's goroutines call the simulation.
+func (d *daemon) post(what string, do func()) { d.w.post(d.name+" "+what, d.guard(do)) }
+
+// spawn runs code of the product in a goroutine, and passes its result to then.
+func (d *daemon) spawn(what string, run func(context.Context) error, then func(error)) {
+	go func() {
+		err := run(d.ctx)
+		d.post(what, func() { then(err) })
+	}()
+	synctest.Wait()
 }
 
 // periodic calls do in each period while the daemon runs.

@@ -1,62 +1,53 @@
 package simulation
 
 import (
-	"time"
-
 	"github.com/swarmnet/swarmnet/model"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 const gpu = "nvidia.com/gpu=all"
 
-// RunWithDevices is RunWithMoves with services that need a GPU, whose drivers come and go.
-func RunWithDevices(seed uint64) (failures, trace []string) {
-	s := withData(seed)
-	s.drawsDevices = true
-	for _, n := range s.nodes[managers:] {
-		s.setDevices(n, []string{gpu})
-	}
-	s.run(5 * time.Second)
-	return s.runVolumeUsers(8)
-}
-
 // drawHost gives some containers a GPU, and some host access.
-func (s *schedule) drawHost(c *model.Container) {
-	if !s.drawsDevices {
+func (d *driver) drawHost(c *model.Container) {
+	if !d.hasDevices {
 		return
 	}
-	c.HostAccess.Privileged = s.rnd.IntN(4) == 0
-	if s.rnd.IntN(2) == 0 {
+	c.HostAccess.Privileged = d.flag("privileged", 4)
+	if d.flag("gpu", 2) {
 		c.CDIDevices = []string{gpu}
 	}
 }
 
-// changeDriver sometimes installs or removes the driver of a worker.
-func (s *schedule) changeDriver() {
-	if !s.drawsDevices || s.rnd.IntN(6) != 0 {
+// deployReaderFirst sends a stack whose reader needs a GPU, and whose writer has a fixed node. No other node may be reserved
+// for their volume.
+func (d *driver) deployReaderFirst() {
+	isFirstUse := len(d.services(sharing)) == 0 && len(d.model.byName) == 0 && d.model.reserved == nil
+	if !d.hasDevices || !isFirstUse || d.flag("skip", 2) {
 		return
 	}
-	n := s.nodes[managers+s.rnd.IntN(len(s.nodes)-managers)]
+	reader, writer := newSpec("reader-a", sharing), newSpec("pinned-a", sharing)
+	reader.Task.Mounts, reader.Task.Container.CDIDevices = []model.Mount{volumeMount("a", true)}, []string{gpu}
+	on := d.pickNode()
+	writer.Task.Mounts, writer.Task.Placement.Constraints = []model.Mount{volumeMount("a", false)}, []string{"node.hostname==" + on.name}
+	companion := wire.ServiceSpecToProto(writer)
+	d.store(&pb.CreateServiceRequest{Spec: wire.ServiceSpecToProto(reader), Companions: []*pb.ServiceSpec{companion}})
+	if reserved := d.model.reserved; reserved != nil && reserved != on {
+		d.fail("volume a is reserved on %s, and its stack writes on %s", reserved.name, on.name)
+	}
+	d.store(&pb.CreateServiceRequest{Spec: companion})
+}
+
+// changeDriver installs or removes the driver of a worker's GPU.
+func (d *driver) changeDriver() {
+	if !d.hasDevices {
+		return
+	}
+	n := d.pickOf(d.nodes[d.managerCount:])
 	if n.devices == nil {
-		s.setDevices(n, []string{gpu})
+		n.devices = []string{gpu}
 	} else {
-		s.setDevices(n, nil)
+		n.devices = nil
 	}
-}
-
-// installDrivers lets the tasks run whose data is on a node without a GPU.
-func (s *schedule) installDrivers() {
-	for _, n := range s.nodes {
-		if s.drawsDevices && n.devices == nil {
-			s.setDevices(n, []string{gpu})
-		}
-	}
-}
-
-func (s *schedule) setDevices(n *node, names []string) {
-	s.note("%s offers %v", n.name, names)
-	n.devices = names
-	if n.daemon != nil { // the next session has the new description
-		n.stop()
-		n.start()
-	}
+	d.restart(n) // the next session has the new description
 }

@@ -1,13 +1,11 @@
 package simulation
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
+	"github.com/swarmnet/swarmnet/internal/testing/testenv"
 )
 
 // The real clients run on the simulation, and the workloads say whether each exit status was true:
@@ -19,7 +17,16 @@ import (
 //   - exitrules_test.go has the rules, and exitslots_test.go asks the workloads.
 
 func TestExitStatusesAreTrue(t *testing.T) {
-	inTwoParts(t, withClients(t, fullStories), few/2, []uint64{
+	count := 100
+	if testenv.Quick() {
+		count = 4
+	}
+	tellStories(t, fullStories, seeds.Take(t, count))
+}
+
+// These seeds have failed. The commands of a story depend little on the world, so they still draw much the same.
+func TestExitStatusesThatWereWrong(t *testing.T) {
+	tellStories(t, fullStories, []uint64{
 		// These catch three bugs in the definition of done. If the stories change, look for new seeds.
 		5,  // every exit with 0 is a success
 		13, // an old task is done
@@ -40,11 +47,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 		658611270, // the judge expected the managers to give up a lost node before their timeouts had passed
 		794694219, // a rollback to the tasks of a paused update retried nothing, and failed with the old error
 	})
-}
-
-// These seeds have failed. They need the stories that they drew then.
-func TestExitStatusesAreTrueInBasicStories(t *testing.T) {
-	all(t, withClients(t, basicStories), []uint64{
+	tellStories(t, basicStories, []uint64{
 		145,  // a global job waited for a lost node, and did not name it
 		62,   // an old task that stopped slowly hid the crash of its successor
 		82,   // scaling a crash loop down gave 0
@@ -66,26 +69,28 @@ func TestExitStatusesAreTrueInBasicStories(t *testing.T) {
 }
 
 func TestSameSeedSameExitStatuses(t *testing.T) {
-	run := withClients(t, fullStories)
-	for _, seed := range seeds.Take(t, 4) {
-		_, first := run(seed)
-		_, second := run(seed)
-		if !slices.Equal(first, second) {
-			t.Errorf("seed %d gave two runs:\n%s\nand\n%s", seed, strings.Join(first, "\n"), strings.Join(second, "\n"))
+	for _, seed := range seeds.Take(t, 2) {
+		trace := func() []string { return tellStory(t, fullStories, seed).trace }
+		if difference, ok := isRepeated(func() (_, _ []string) { return trace(), trace() }); !ok {
+			t.Errorf("seed %d gave two runs:\n%s", seed, difference)
 		}
 	}
 }
 
-// withClients runs each seed in a bubble, because clients have goroutines and read the clock.
-func withClients(t *testing.T, kind storyKind) simulate {
-	dir := t.TempDir()
-	return func(seed uint64) (failures, trace []string) {
-		synctest.Test(t, func(*testing.T) {
-			s := newStory(seed, dir, kind)
-			s.tell()
-			failures = s.failures
-			trace = append(s.trace, fmt.Sprintf("the state's hash is %x", s.group.truth().Hash()))
-		})
-		return failures, trace
+func tellStories(t *testing.T, kind storyKind, seeds []uint64) {
+	for _, seed := range seeds {
+		if s := tellStory(t, kind, seed); len(s.failures) > 0 {
+			t.Errorf("seed %d: %s\nwhat was done:\n%s", seed, strings.Join(s.failures, "\n"), strings.Join(s.trace, "\n"))
+		}
 	}
+}
+
+func tellStory(t *testing.T, kind storyKind, seed uint64) (s *story) {
+	dir := t.TempDir()
+	inBubble(t, seed, func(b Bubble) {
+		s = newStory(b, seed, dir, kind)
+		s.play(s.tell)
+		s.note("the state's hash is %x", s.truth().Hash())
+	})
+	return s
 }

@@ -51,8 +51,8 @@ type command struct {
 	cancel    context.CancelFunc
 	cancelled bool
 	timedOut  bool // it was cancelled because it seemed to hang
-	result    chan error
 
+	hasResolved  bool // its image
 	loginRefused bool // it has asked the registry, in vain
 
 	mu     sync.Mutex

@@ -72,7 +72,7 @@ func (c *command) hasSucceeded() bool {
 	case serviceScale:
 		g := c.goals[0]
 		g.build = build{}
-		now, _ := c.s.group.truth().ServiceByName(g.name())
+		now, _ := c.s.truth().ServiceByName(g.name())
 		besidePause := isPaused(now) && c.said("the change is stored, but")
 		return besidePause || c.wereDone(g)
 	case clientWait:
@@ -87,7 +87,7 @@ func (c *command) hasSucceeded() bool {
 }
 
 func (s *story) holds(g goal) bool {
-	v, _ := s.group.truth().ServiceByName(g.name())
+	v, _ := s.truth().ServiceByName(g.name())
 	return g.accepts(buildOf(v.Spec.Task))
 }
 
@@ -100,7 +100,7 @@ func (c *command) lacksSuccessor(e *execution) bool {
 	r := c.s.roleOf(e.task.ServiceName)
 	t, _ := c.before.Task(e.task.ID)
 	served := e.n == c.node && t.Wanted() && t.Status.State == model.TaskRunning && e.status.Stopping
-	v, _ := c.s.group.truth().Service(e.task.Service)
+	v, _ := c.s.truth().Service(e.task.Service)
 	isMissed := !c.isDoneAt(goal{role: r, slots: int(v.Spec.Replicas)}, c.s.now) // a rollback may remove the slot
 	return served && !r.isGlobal() && !r.ends && len(c.s.successors(e)) == 0 && isMissed
 }

@@ -13,7 +13,7 @@ import (
 const reportLag = 500 * time.Millisecond
 
 // outageLag is that time after an outage: they notice the lost session, and then wait before they mark its node down.
-var outageLag = noticeLast + model.DefaultClusterSpec().DownAfter
+var outageLag = 5*time.Second + model.DefaultClusterSpec().DownAfter
 
 const forever = time.Duration(math.MaxInt64)
 
@@ -39,7 +39,7 @@ func (g goal) accepts(b build) bool {
 
 // executionsOf returns the workloads of a goal. Those of a removed service of the same name do not count.
 func (s *story) executionsOf(g goal) (out []*execution) {
-	v, _ := s.group.truth().ServiceByName(g.name())
+	v, _ := s.truth().ServiceByName(g.name())
 	for _, e := range s.programs.executions {
 		if e.task.Service == v.ID && g.accepts(e.build) {
 			out = append(out, e)
@@ -100,10 +100,13 @@ func (c *command) doneDuring(g goal, e *execution) (from, until time.Duration) {
 	return from, forever
 }
 
-// skipsNodeOf reports whether a workload was lost with a node that the managers still await, and the command says so.
+// skipsNodeOf reports whether a workload was lost with a node for which the command need not wait, and it says so.
+// That is a node which the managers still await, or that of a service which a deploy leaves unchanged.
 func (c *command) skipsNodeOf(e *execution) bool {
-	isAwaited := !c.s.group.truth().Shared().Node(e.n.id).Status.Awaited.IsZero()
-	return e.status.Phase == executor.Lost && isAwaited && c.said("node "+e.n.name+" does not answer")
+	isAwaited := !c.s.truth().Shared().Node(e.n.id).Status.Awaited.IsZero()
+	namesAwaited := isAwaited && c.said("node "+e.n.name+" does not answer")
+	namesUnchanged := c.said(e.task.ServiceName+": unchanged") && c.said(e.task.ServiceName+": node "+e.n.name+" is down")
+	return e.status.Phase == executor.Lost && (namesAwaited || namesUnchanged)
 }
 
 // isDoneAt reports whether all slots of a goal were done at a moment.

@@ -2,18 +2,18 @@ package simulation
 
 import (
 	"context"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
 
 const (
 	rounds = 7
-	// Clients are served after each shortStep in which the managers' state has changed, and at least every longStep.
-	shortStep, longStep = 100 * time.Millisecond, time.Second
+	// The judges look at the workloads after each shortStep.
+	shortStep = 100 * time.Millisecond
 	// longJob is the time for which a removal or a drain has to wait for a workload that would take hours to stop.
 	longJob = 50 * time.Second
 )
@@ -29,13 +29,12 @@ const (
 
 // story is the sequence of commands and outages of one seed.
 type story struct {
-	schedule
-	draw   *rand.Rand // apart from the world's, so that a change of the product leaves most commands as they are
-	kind   storyKind
-	dir    string
-	server *server
-	roles  []*role
-	files  []stackFile
+	*World
+	draw  *rand.Rand // apart from the world's, so that a change of the product leaves most commands as they are
+	kind  storyKind
+	dir   string
+	roles []*role
+	files []stackFile
 	// loginRefused is set for the rounds in which the client's token has expired. The nodes have their own.
 	loginRefused bool
 
@@ -48,14 +47,18 @@ type story struct {
 	away    map[*node]time.Duration // when it was last seen down or drained
 }
 
-func newStory(seed uint64, dir string, kind storyKind) *story {
-	w := New(seed, managers)
+func newStory(b Bubble, seed uint64, dir string, kind storyKind) *story {
+	settings := defaultSettings()
+	settings.tables, settings.latency = false, 5*time.Millisecond
+	if seed%3 == 2 {
+		settings.skew = time.Hour
+	}
+	w := newWorld(b, seed, settings)
 	w.programs = &programs{w: w, pulls: map[model.TaskID]error{}, images: map[[2]string]time.Duration{}}
 	s := &story{
-		schedule: schedule{World: w}, draw: rand.New(rand.NewPCG(seed, 0)), dir: dir, away: map[*node]time.Duration{},
+		World: w, draw: rand.New(rand.NewPCG(seed, 0)), dir: dir, away: map[*node]time.Duration{},
 		submissions: map[model.ServiceID][]uint64{}, kind: kind,
 	}
-	s.server = newServer(s)
 	s.roles = drawRoles(s.draw)
 	if kind == fullStories {
 		s.drawServers()
@@ -65,16 +68,14 @@ func newStory(seed uint64, dir string, kind storyKind) *story {
 	for _, r := range s.roles {
 		s.note("%s", r.yaml("…"))
 	}
-	cluster, _ := w.group.truth().Cluster()
-	cluster.Spec.TaskHistory = oneOf(s.draw, 1, model.DefaultClusterSpec().TaskHistory)
-	w.group.commit([]state.Command{state.UpdateCluster{Spec: cluster.Spec}})
-	w.run(5 * time.Second)
-	time.Sleep(time.Until(w.time()))
+	w.spec.TaskHistory = oneOf(s.draw, 1, model.DefaultClusterSpec().TaskHistory)
 	return s
 }
 
 // tell runs rounds until one has a wrong exit status.
 func (s *story) tell() {
+	s.form()
+	s.awaitSessions()
 	first := s.newCommand()
 	first.putSecret()
 	s.start(first)
@@ -136,9 +137,8 @@ func (s *story) restoreNodes() {
 			s.note("%s returns", n.name)
 			n.powerOn()
 		}
-		if is, _ := s.group.truth().Node(n.id); is.Spec.Availability != model.AvailabilityActive {
-			is.Spec.Availability = model.AvailabilityActive
-			s.user(state.UpdateNode{ID: n.id, Spec: is.Spec})
+		if n.inState().Spec.Availability != model.AvailabilityActive {
+			s.changeNode(n, func(spec *model.NodeSpec) { spec.Availability = model.AvailabilityActive })
 		}
 	}
 }
@@ -153,13 +153,13 @@ func (s *story) breakRegistry() {
 
 // isAway reports whether a node cannot take tasks.
 func (s *story) isAway(n *node) bool {
-	is := s.group.truth().Shared().Node(n.id)
+	is := s.truth().Shared().Node(n.id)
 	connected := n.daemon != nil && is.Status.State == model.NodeReady
 	return !connected || is.Spec.Availability != model.AvailabilityActive
 }
 
 func (s *story) isComplete() bool {
-	return s.group.leader != nil && !slices.ContainsFunc(s.nodes, s.isAway)
+	return s.leader() != nil && !slices.ContainsFunc(s.nodes, s.isAway)
 }
 
 func (s *story) loseNode(n *node) {
@@ -167,22 +167,23 @@ func (s *story) loseNode(n *node) {
 		s.note("%s loses its power", n.name)
 		s.outages = append(s.outages, s.now)
 		s.lost = s.now
+		s.noteDisruption()
 		n.powerOff()
 	}
 }
 
 func (s *story) restartLeader() {
-	if n := s.group.leader; s.isComplete() {
+	if n := s.leader(); s.isComplete() {
 		s.note("the daemon of the leader %s restarts", n.name)
 		s.outages = append(s.outages, s.now)
+		s.addFault(n, s.between(time.Second, 3*time.Second), n.start)
 		n.stop()
-		s.after(s.between(time.Second, 3*time.Second), n.start)
 	}
 }
 
 func (s *story) newCommand() *command {
 	s.commandCount++
-	c := &command{s: s, number: s.commandCount, stored: map[string]bool{}, result: make(chan error, 1)}
+	c := &command{s: s, number: s.commandCount, stored: map[string]bool{}}
 	if !s.oneIn(8) {
 		c.verify = 5 * time.Second
 	}
@@ -191,7 +192,7 @@ func (s *story) newCommand() *command {
 
 func (s *story) drawCommand() *command {
 	c, r := s.newCommand(), oneOf(s.draw, s.roles...)
-	v, exists := s.group.truth().ServiceByName(r.name())
+	v, exists := s.truth().ServiceByName(r.name())
 	switch p := s.draw.IntN(24); {
 	case p < 5 && !exists:
 		c.create(r, s.drawProgram(r))
@@ -205,7 +206,7 @@ func (s *story) drawCommand() *command {
 		c.scale(r, oneOf[uint32](s.draw, 0, 1, 2, 3, 3))
 	case p < 7 && v.Previous != nil && !r.isJob():
 		c.rollBack(r)
-	case (p == 7 || p == 8) && s.group.leader != nil:
+	case (p == 7 || p == 8) && s.leader() != nil:
 		c.wait(r, v.Spec)
 	case (p == 9 || p == 10) && s.isComplete():
 		c.drain(oneOf(s.draw, s.nodes...))
@@ -226,10 +227,13 @@ func (s *story) start(c *command) {
 		c.rival, other.rival = other, c
 	}
 	s.running = append(s.running, c)
-	ctx, cancel := context.WithCancel(context.Background())
-	c.began, c.before, c.cancel = s.now, s.group.truth(), cancel
-	go func() { c.result <- c.run(ctx) }()
-	s.serveCommands()
+	ctx, cancel := context.WithCancel(s.ctx)
+	c.began, c.before, c.cancel = s.now, s.truth(), cancel
+	go func() {
+		err := c.run(ctx)
+		s.post(fmt.Sprint("command ", c.number), func() { s.judge(c, err) })
+	}()
+	s.runUntil(2*shortStep, func() bool { return c.hasResolved })
 	s.breakRegistry() // the tag is resolved, and no node has pulled it yet
 }
 
@@ -237,18 +241,17 @@ func (c *command) interrupt() {
 	c.s.note("#%d is cancelled", c.number)
 	c.cancelled = true
 	c.cancel()
-	c.s.server.serve()
 }
 
 func (s *story) pass(d time.Duration) {
 	for end := s.now + d; s.now < end; {
-		s.step(min(longStep, end-s.now))
+		s.step(min(shortStep, end-s.now))
 	}
 }
 
 func (s *story) finishCommands() {
 	for len(s.running) > 0 {
-		s.step(longStep)
+		s.step(shortStep)
 		for _, c := range s.running {
 			awaitsStops := c.kind == stackRemove || c.kind == nodeDrain
 			if awaitsStops && s.now-c.began > longJob {
@@ -272,46 +275,38 @@ func (s *story) endLongJobs() {
 	}
 }
 
-// step runs the world until the managers' state changes. Then the clients catch up. The two never run at once.
-func (s *story) step(most time.Duration) {
-	before := s.group.truth()
-	for end := s.now + most; s.now < end && s.group.truth() == before; {
-		s.run(shortStep)
-		s.programs.recordEnds()
-	}
+func (s *story) step(d time.Duration) {
+	s.run(d)
+	s.observe()
+}
+
+func (s *story) observe() {
+	s.programs.recordEnds()
 	for _, n := range s.nodes {
 		if s.isAway(n) {
 			s.away[n] = s.now
 		}
 	}
-	s.server.announceChange()
-	time.Sleep(time.Until(s.time()))
-	s.serveCommands()
 }
 
-// serveCommands answers the requests, and judges the commands that have ended.
-func (s *story) serveCommands() {
-	s.server.serve()
-	s.running = slices.DeleteFunc(s.running, func(c *command) bool {
-		if len(c.result) == 0 {
-			return false
-		}
-		c.cancel()
-		c.judge(<-c.result)
-		return true
-	})
+// judge takes the result of a command.
+func (s *story) judge(c *command, err error) {
+	s.observe()
+	s.running = filter(s.running, func(other *command) bool { return other != c })
+	c.cancel()
+	c.judge(err)
 }
 
 // noteTasks adds the managers' view to the report of a failure.
 func (s *story) noteTasks() {
-	for n := range s.group.truth().Nodes() {
+	for n := range s.truth().Nodes() {
 		s.note("%s awaited=%t", n, !n.Status.Awaited.IsZero())
 	}
-	for v := range s.group.truth().Services() {
+	for v := range s.truth().Services() {
 		s.note("%s v%d %s: update to v%d %s %q", v.Spec.Name, v.SpecVersion, buildOf(v.Spec.Task).program,
 			v.Update.SpecVersion, v.Update.State, v.Update.Message)
-		for t := range s.group.truth().TasksByService(v.ID) {
-			on, _ := s.group.truth().Node(t.Node)
+		for t := range s.truth().TasksByService(v.ID) {
+			on, _ := s.truth().Node(t.Node)
 			s.note("  slot %d on %s v%d %s: desired %s, is %s %q %s", t.Slot, on.Name(), t.SpecVersion,
 				buildOf(t.Spec).program, t.Desired, t.Status.State, t.Status.Message, t.Status.Err)
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay/changes"
 	"github.com/swarmnet/swarmnet/overlay/gossip"
-	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
 // figures are what the run of a large cluster measures. The methods that the cluster calls do nothing on nil.
@@ -65,12 +64,13 @@ func (f *figures) committed(now time.Duration, all []state.Change) {
 	}
 }
 
-func (f *figures) told(d *daemon, delta wire.Delta) {
-	if f == nil {
+// told takes a set from the managers, before the daemon does.
+func (f *figures) told(d *daemon, set model.AssignmentSet) {
+	if f == nil || sameMap(set.Endpoints, d.assigned.Endpoints) {
 		return
 	}
-	for id, e := range delta.Set.Endpoints {
-		if e.Desired > model.DesireRunning && d.set.Endpoints[id].Desired == model.DesireRunning {
+	for id, e := range set.Endpoints {
+		if e.Desired > model.DesireRunning && d.assigned.Endpoints[id].Desired == model.DesireRunning {
 			f.arrived[d] = append(f.arrived[d], change{stopped: e.Task})
 		}
 	}

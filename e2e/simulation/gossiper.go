@@ -49,19 +49,8 @@ func newGossiper(d *daemon) *gossiper {
 }
 
 func (g *gossiper) begin() {
-	g.d.periodic(tickPeriod, func() { g.speak(g.tickSpeaker) })
+	g.d.periodic(tickPeriod, func() { g.speak((*gossip.Speaker).Tick) })
 	g.d.periodic(repairPeriod, func() { g.speak((*gossip.Speaker).Repair) })
-}
-
-// tickSpeaker steps the speaker. A world without random losses drops its repeated pulls and greetings, as a network
-// may. Each message draws random numbers, so repeats would change the schedules of the seeds that found known bugs.
-func (g *gossiper) tickSpeaker(s *gossip.Speaker) []gossip.Out {
-	outs := s.Tick()
-	if g.d.w.loss > 0 {
-		return outs
-	}
-	isRepeat := func(o gossip.Out) bool { return len(o.Msg.Pulls) > 0 || o.Msg.Root != 0 }
-	return slices.DeleteFunc(outs, isRepeat)
 }
 
 // checksum replaces a signature.
@@ -151,6 +140,7 @@ func (g *gossiper) note(n *node, alive bool) {
 	if alive && g.speaker != nil {
 		g.send(g.speaker.Greet(n.id))
 	}
+	g.d.reportPaths()
 	g.d.changed()
 }
 
@@ -209,7 +199,7 @@ func (g *gossiper) send(outs []gossip.Out) {
 	w := g.d.w
 	for _, o := range outs {
 		to := w.byID[o.To]
-		if !g.others[to.at].alive || !w.talks(g.d.node, to) {
+		if to.id != o.To || !g.others[to.at].alive || !w.talks(g.d.node, to) {
 			continue
 		}
 		w.figures.sent(o.Msg)
@@ -220,7 +210,7 @@ func (g *gossiper) send(outs []gossip.Out) {
 			continue
 		}
 		from := g.d.node
-		w.after(w.between(0, latency), to.guard(func() {
+		w.after(w.delay(), to.guard(func() {
 			if w.reaches(from, to) && to.daemon.gossip.speaker != nil {
 				to.daemon.gossip.handle(o.Msg)
 			}
@@ -235,5 +225,3 @@ func (g *gossiper) handle(m gossip.Message) {
 		return outs
 	})
 }
-
-func sorted[K ~string, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

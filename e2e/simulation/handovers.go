@@ -3,95 +3,46 @@ package simulation
 import (
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/swarmnet/swarmnet/ingress"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
 
-// movingPort passes from service to service in RunWithHandovers.
+// movingPort passes from service to service.
 var movingPort = model.PortSpec{Published: 8080, Target: 80}
 
-// RunWithHandovers hands a port over again and again, while the actions of Run go on. No node may close the port, or lose
-// the way to a running task that it has led clients to.
-func RunWithHandovers(seed uint64) (failures, trace []string) {
-	w := New(seed, 4).withTables()
-	w.loss = 0.2 * w.rnd.Float64()
-	h := &handovers{schedule: &schedule{World: w}, connections: map[*node]map[model.EndpointID]netip.Addr{}}
-	w.run(4 * time.Second)
-	h.user(h.network("blue"), h.network("green"))
-	w.run(time.Second)
-	h.user(h.colour("blue", movingPort), h.colour("green"))
-	w.run(8 * time.Second)
-	w.every(lookEvery, h.check)
-	h.after(0, h.act)
-	h.cuts()
-	h.ended = true
-	w.follow()
-	w.run(healWithin)
-	w.rest()
-	w.awaitLateStarts()
-	w.run(20 * time.Second)
-	w.quiet()
-	for v := range w.group.truth().Shared().Services() {
-		if w.group.truth().Shared().HasUnusedRetiredPorts(v) {
-			w.fail("when all is quiet: %s keeps its retired ports", v.Spec.Name)
-		}
-	}
-	return w.failures, w.trace
-}
-
-type handovers struct {
-	*schedule
-	ended bool
+// portChecks checks that no node closes movingPort, or loses the way to a running task that it has led clients to.
+type portChecks struct {
+	w *World
 	// connections has the endpoints to which each node has led the port's clients since its boot.
 	connections map[*node]map[model.EndpointID]netip.Addr
-	// ownerWasRemoved is set once a user has removed the service with the port, which rightly closes it.
-	ownerWasRemoved bool
+	// ownedSince is the revision from which the port has always had an owner, or 0.
+	ownedSince uint64
 }
 
-// colour returns the creation of a service on the network with its name.
-func (h *handovers) colour(name string, ports ...model.PortSpec) state.Command {
-	n, _ := h.group.truth().NetworkByName(name)
-	return h.createService(model.ServiceSpec{
-		Name: name, Replicas: 2, Task: model.TaskSpec{Command: []string{"x"}}, Ports: ports,
-		Networks: []model.NetworkAttachment{{Network: n.ID}},
-		Update:   model.UpdateConfig{Parallelism: 1, Monitor: time.Second, FailureAction: model.FailureContinue},
-	})
+func newPortChecks(w *World) portChecks {
+	return portChecks{w: w, connections: map[*node]map[model.EndpointID]netip.Addr{}}
 }
 
-// act gives the port to a random service, or rolls one back. The state refuses some of these commands.
-func (h *handovers) act() {
-	if h.ended {
+// follow takes each state of the managers.
+func (h *portChecks) follow(s *state.State) {
+	if _, hasOwner := s.PortHolder(movingPort.Protocol, movingPort.Published); !hasOwner {
+		*h = newPortChecks(h.w)
+	} else if h.ownedSince == 0 {
+		h.ownedSince = s.Revision()
+	}
+}
+
+// check judges a kernel that has just been changed.
+func (h *portChecks) check(n *node) {
+	truth, set := h.w.truth(), n.kernel.set
+	if !n.watched() || h.ownedSince == 0 || set.Revision < h.ownedSince || set.Cluster.Epoch != epochOf(truth) {
 		return
 	}
-	if all := slices.Collect(h.group.truth().Services()); len(all) > 0 {
-		id := all[h.rnd.IntN(len(all))].ID
-		if h.rnd.IntN(4) == 0 {
-			h.user(state.RollbackService{ID: id})
-		} else {
-			h.user(state.TakePorts{ID: id, Ports: []model.PortSpec{movingPort}})
-		}
+	if h.connections[n] == nil {
+		h.connections[n] = map[model.EndpointID]netip.Addr{}
 	}
-	h.after(h.between(0, 3*time.Second), h.act)
-}
-
-func (h *handovers) check() {
-	truth := h.group.truth()
-	_, hasOwner := truth.PortHolder(movingPort.Protocol, movingPort.Published)
-	h.ownerWasRemoved = h.ownerWasRemoved || !hasOwner
-	for _, n := range h.nodes {
-		if !n.on || h.connections[n] == nil {
-			h.connections[n] = map[model.EndpointID]netip.Addr{}
-		}
-		if n.on && n.daemon != nil && n.daemon.have && n.kernel.revision != 0 {
-			h.checkNode(n, truth)
-		}
-	}
-}
-
-func (h *handovers) checkNode(n *node, truth *state.State) {
 	var open bool
 	var kept []ingress.Backend
 	for _, p := range slices.Concat(n.kernel.mesh.Ports, n.kernel.mesh.Retired) {
@@ -110,16 +61,19 @@ func (h *handovers) checkNode(n *node, truth *state.State) {
 			}
 		}
 	}
-	if !open && !h.ownerWasRemoved {
-		h.fail("%s has closed the port", n.name)
+	if !open {
+		h.w.fail("%s has closed the port", n.name)
 	}
 	for _, id := range sorted(h.connections[n]) {
 		ep, _ := truth.Endpoint(id)
 		t, _ := truth.Task(ep.Task)
 		addr := h.connections[n][id]
 		isKept := slices.ContainsFunc(kept, func(b ingress.Backend) bool { return b.Addr == addr })
-		if t.Status.State == model.TaskRunning && !isKept {
-			h.fail("%s has dropped the connections to %s", n.name, t.Name())
+		v, _ := truth.Service(t.Service)
+		on, _ := truth.Node(t.Node) // a follower's set does not say that
+		mayBeHidden := v.Spec.HasPolicy() && (set.Nodes[t.Node].Status.State == model.NodeDown || on.Status.State == model.NodeDown)
+		if t.Status.State == model.TaskRunning && !isKept && !mayBeHidden {
+			h.w.fail("%s has dropped the connections to %s", n.name, t.Name())
 		}
 	}
 }

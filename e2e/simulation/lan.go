@@ -3,9 +3,7 @@ package simulation
 import (
 	"net/netip"
 	"slices"
-	"time"
 
-	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -16,45 +14,29 @@ func (n *node) links() []model.HostLink {
 	return []model.HostLink{{Name: "eth0", Addrs: []netip.Prefix{netip.PrefixFrom(lanAddr(2+n.at%8), 24)}}}
 }
 
-// RunOnLAN is RunWithData or RunWithMoves, with services that have chosen their addresses on a macvlan network.
-// The simulated nodes do not probe the LAN, so the managers and the leases alone must keep two tasks apart.
-func RunOnLAN(seed uint64) (failures, trace []string) {
-	s := withData(seed)
-	s.lan = model.NetworkID(s.id("network"))
-	s.user(state.CreateNetwork{Network: model.Network{ID: s.lan, Spec: model.NetworkSpec{
+// lanSpec returns a macvlan network, on which services choose their addresses. The simulated nodes do not probe the LAN,
+// so the managers and the leases alone must keep two tasks apart.
+func lanSpec() model.NetworkSpec {
+	return model.NetworkSpec{
 		Name: "lan", Driver: model.DriverMacvlan, LAN: true,
 		IPAM: []model.IPAMConfig{{Subnet: netip.PrefixFrom(lanAddr(0), 24)}},
-	}}})
-	s.run(time.Second)
-	if seed%2 == 0 {
-		return s.runVolumeUsers(8)
 	}
-	dns := model.DefaultServiceSpec()
-	dns.Name = "dns"
-	dns.Task.Container = &model.Container{Image: "x"}
-	dns.Task.NodeLoss.FenceAfter = model.MinFenceAfter
-	dns.Task.StopGracePeriod = time.Second
-	dns.Update.Order = model.StartFirst
-	dns.Update.FailureAction = model.FailureContinue
-	dns = s.withAddress(dns)
-	s.user(state.CreateService{Service: model.Service{ID: model.ServiceID(s.id("service")), Spec: dns}})
-	return s.outagesAndUsers()
 }
 
-// drawAddress puts some of the services with one task on the LAN, if the schedule has one.
-func (s *schedule) drawAddress(spec model.ServiceSpec) model.ServiceSpec {
+// drawAddress puts some of the services with one task on the LAN, if the cluster has one.
+func (d *driver) drawAddress(spec model.ServiceSpec) model.ServiceSpec {
 	single := spec.Mode == model.Replicated && spec.Replicas == 1
-	if s.lan == "" || !single || s.rnd.IntN(3) == 0 {
+	if !d.hasLAN || !single || spec.ChoosesAddresses() || !d.flag("lan", 2) {
 		return spec
 	}
-	return s.withAddress(spec)
+	return d.withAddress(spec)
 }
 
-func (s *schedule) withAddress(spec model.ServiceSpec) model.ServiceSpec {
-	s.addresses++
-	att := model.NetworkAttachment{Network: s.lan, ChosenAddrs: []netip.Addr{lanAddr(10 + s.addresses)}}
+func (d *driver) withAddress(spec model.ServiceSpec) model.ServiceSpec {
+	d.addresses++
+	att := model.NetworkAttachment{Network: "lan", ChosenAddrs: []netip.Addr{lanAddr(10 + d.addresses)}}
 	spec.Networks = append(spec.Networks, att)
-	return spec.WithLANDefaults(true)
+	return spec
 }
 
 // hasItsAddress checks that a workload starts with its chosen addresses. Without data, it must be the only one that has
@@ -65,7 +47,7 @@ func (c *dataChecks) hasItsAddress(l *workload) {
 			if !slices.Contains(l.addrs, netip.PrefixFrom(a, 24)) {
 				c.w.fail("%s starts with %v, and has chosen %s", l.task.SlotName(), l.addrs, a)
 			}
-			if others := c.running(l); len(others) > 0 && !l.task.Spec.HasData() {
+			if others := c.beside(l); len(others) > 0 && !l.task.Spec.HasData() {
 				c.w.fail("%s answers for %s on both %s and %s", l.task.ServiceName, a, l.n.name, others[0].n.name)
 			}
 		}

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -30,15 +31,32 @@ type scene struct {
 }
 
 // large leads a large cluster through its scenes, which build on each other.
-type large struct{ schedule }
+type large struct {
+	*World
+	ids int
+}
 
-func newLarge(seed uint64, nodes int, withTables bool) *large {
-	l := &large{schedule{World: newWorld(seed, nodes, newFigures())}}
-	if withTables {
-		l.withTables()
-	}
-	l.loss = 0.01
+func newLarge(b Bubble, seed uint64, nodes int, withTables bool) *large {
+	s := defaultSettings()
+	s.workerCount, s.tables, s.loss = nodes-s.managerCount, withTables, 0.01
+	s.spec.MemoryBudget = 2 << 30
+	l := &large{World: newWorld(b, seed, s)}
+	l.figures = newFigures()
 	return l
+}
+
+func (l *large) id() string {
+	l.ids++
+	return model.DeriveID("large", fmt.Sprint(l.ids))
+}
+
+func (l *large) network(name string) state.CreateNetwork {
+	spec := model.NetworkSpec{Name: name, Driver: model.DriverOverlay}
+	return state.CreateNetwork{Network: model.Network{ID: model.NetworkID(l.id()), Spec: spec}}
+}
+
+func (l *large) service(spec model.ServiceSpec) state.Command {
+	return state.CreateService{Service: model.Service{ID: model.ServiceID(l.id()), Spec: spec}}
 }
 
 // settle waits for the end of all changes. It then compares nodes with the computation from nothing.
@@ -50,16 +68,16 @@ func (l *large) settle(compared []*node) scene {
 		}
 	}
 	for _, n := range compared {
-		if why := n.differs(l.group.truth()); n.on && why != "" {
+		if why := n.differs(l.truth()); n.on && why != "" {
 			l.fail("%s: %s", n.name, why)
 		}
 	}
-	for v := range l.group.truth().Services() {
+	for v := range l.truth().Services() {
 		want, running := int(v.Spec.Replicas), 0
 		if v.Spec.Mode == model.Global {
 			want = len(slices.DeleteFunc(slices.Clone(l.nodes), func(n *node) bool { return !n.on }))
 		}
-		for t := range l.group.truth().TasksByService(v.ID) {
+		for t := range l.truth().TasksByService(v.ID) {
 			current := t.Wanted() && t.Spec.ForceUpdate == v.Spec.Task.ForceUpdate
 			if current && t.Status.State == model.TaskRunning && l.byID[t.Node].on {
 				running++
@@ -77,10 +95,11 @@ func (l *large) settle(compared []*node) scene {
 // sample returns the watched nodes and a few others. Comparing all takes as long as a scene.
 func (l *large) sample() []*node { return slices.Concat(l.watched(), some(l.World, l.nodes)) }
 
-// form lets all nodes come at once.
-func (l *large) form() scene {
+// gather lets all workers come at once.
+func (l *large) gather() scene {
+	l.form()
 	s := l.settle(l.sample())
-	for n := range l.group.truth().Nodes() {
+	for n := range l.truth().Nodes() {
 		if n.Status.State != model.NodeReady || len(n.Ingress) == 0 {
 			l.fail("%s is %s, and has the addresses %v on the mesh", n.Name(), n.Status.State, n.Ingress)
 		}
@@ -90,19 +109,20 @@ func (l *large) form() scene {
 
 // fill creates all stacks at once.
 func (l *large) fill() scene {
+	var cmds []state.Command
 	for i := range l.nodes {
-		network := l.network(fmt.Sprint("stack", i)).(state.CreateNetwork)
-		cmds := []state.Command{network}
+		network := l.network(fmt.Sprint("stack", i))
+		cmds = append(cmds, network)
 		for j := range stackServices {
 			spec := serviceOn(network.Network.ID, fmt.Sprintf("stack%d_%d", i, j))
 			spec.Replicas = stackReplicas
 			if i%publishedOneIn == 0 && j == 0 {
 				spec.Ports = []model.PortSpec{{Target: 80}}
 			}
-			cmds = append(cmds, l.createService(spec))
+			cmds = append(cmds, l.service(spec))
 		}
-		l.user(cmds...)
 	}
+	l.propose(cmds...)
 	return l.settle(l.sample())
 }
 
@@ -115,12 +135,12 @@ func serviceOn(n model.NetworkID, name string) model.ServiceSpec {
 
 // global creates a service with a task on every node, all on one network.
 func (l *large) global() scene {
-	network := l.network("all").(state.CreateNetwork)
+	network := l.network("all")
 	network.Network.Spec.IPAM = []model.IPAMConfig{{Subnet: netip.MustParsePrefix("172.16.0.0/19")}}
 	spec := serviceOn(network.Network.ID, "global")
 	spec.Mode = model.Global
 	spec.Update = model.UpdateConfig{Parallelism: uint32(len(l.nodes) / 4), Monitor: time.Second}
-	l.user(network, l.createService(spec))
+	l.propose(network, l.service(spec))
 	return l.settle(l.sample())
 }
 
@@ -131,10 +151,10 @@ func (l *large) update() scene {
 		names = append(names, fmt.Sprintf("stack%d_0", i))
 	}
 	for _, name := range names {
-		v, _ := l.group.truth().ServiceByName(name)
+		v, _ := l.truth().ServiceByName(name)
 		v.Spec.Task.ForceUpdate++
 		v.Spec.Update.Parallelism, v.Spec.Update.Monitor = max(1, v.Spec.Update.Parallelism), time.Second
-		l.user(state.UpdateService{ID: v.ID, Spec: v.Spec})
+		l.propose(state.UpdateService{ID: v.ID, Spec: v.Spec})
 	}
 	return l.settle(l.sample())
 }
@@ -142,6 +162,7 @@ func (l *large) update() scene {
 func (l *large) rack() []*node { return l.nodes[len(l.nodes)-max(2, len(l.nodes)/rackOneIn):] }
 
 func (l *large) loseRack() scene {
+	l.noteDisruption()
 	l.together(l.rack(), (*node).powerOff)
 	return l.settle(l.sample())
 }
@@ -153,13 +174,15 @@ func (l *large) returnRack() scene {
 
 // newLeader ends the leader's daemon and all sessions, so that all nodes come to the other two managers at once.
 func (l *large) newLeader() scene {
-	old := l.group.leader
+	old := l.leader()
 	old.stop()
-	l.together(l.nodes[:managers], l.hangUp)
-	l.after(3*time.Second, old.start)
-	before := l.group.truth().Revision()
+	for _, n := range l.managers() {
+		l.hangUp(n.daemon)
+	}
+	l.addFault(nil, 3*time.Second, old.start)
+	before := l.truth().Revision()
 	s := l.settle(l.sample())
-	for t := range l.group.truth().Tasks() {
+	for t := range l.truth().Tasks() {
 		if t.Meta.Updated > before {
 			l.fail("the change of the leader has touched %s", t)
 		}
@@ -169,17 +192,21 @@ func (l *large) newLeader() scene {
 
 // halves cuts the cluster in two for 20 s. Meanwhile the half with two managers scales some services.
 func (l *large) halves() scene {
-	l.together(l.nodes, func(n *node) { n.side = n.at % 2 })
+	even := filter(l.nodes, func(n *node) bool { return n.at%2 == 0 })
+	odd := filter(l.nodes, func(n *node) bool { return n.at%2 == 1 })
+	l.addFault(nil, 20*time.Second, func() { l.cut(even, odd, -1) })
+	l.cut(even, odd, 1)
 	l.run(10 * time.Second)
 	for i := 0; i < len(l.nodes); i += 10 {
-		v, _ := l.group.truth().ServiceByName(fmt.Sprintf("stack%d_0", i))
+		v, _ := l.truth().ServiceByName(fmt.Sprintf("stack%d_0", i))
 		v.Spec.Replicas *= 2
-		l.user(state.UpdateService{ID: v.ID, Spec: v.Spec})
+		l.propose(state.UpdateService{ID: v.ID, Spec: v.Spec})
 	}
-	l.run(10 * time.Second)
-	l.together(l.nodes, func(n *node) { n.side = 0 })
+	l.runUntil(10*time.Second, func() bool { return l.calmFor() > 0 })
 	s := l.settle(l.nodes)
-	l.tasksRunWhereTheyShould()
+	if err := errors.Join(l.checkTasks(), l.truth().Check()); err != nil {
+		l.fail("%v", err)
+	}
 	return s
 }
 

@@ -1,253 +1,223 @@
 package simulation
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"testing/synctest"
 	"time"
 
-	"github.com/swarmnet/swarmnet/agent/session"
-	"github.com/swarmnet/swarmnet/manager/dispatcher"
+	"google.golang.org/grpc"
+
+	"github.com/swarmnet/swarmnet/internal/timing/logclock"
+	"github.com/swarmnet/swarmnet/manager"
+	"github.com/swarmnet/swarmnet/manager/raftnode"
+	"github.com/swarmnet/swarmnet/manager/raftnode/vfs"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
-	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// manager is the manager on a node, with its position in the log and its sessions.
-type manager struct {
-	*node
-	view     *state.State
-	index    int                      // of view in the log
-	due      time.Duration            // time when the last committed entry arrives
-	sessions map[model.NodeID]*served // includes sessions that are being opened or closed
-	acks     []state.Command          // that wait to be proposed
+const (
+	managerDir  = "manager"
+	segmentSize = 64 << 10
+	// syncTime is the longest time that a healthy disk takes for a write.
+	syncTime = 4 * time.Millisecond
+	// planPerNode is the time that a plan takes.
+	planPerNode = 20 * time.Microsecond
+)
 
-	steps      *dispatcher.Steps
-	tablesTerm *tablesTerm   // of the last election that it has won
-	flushing   bool          // a round is about to begin
-	paused     time.Duration // no round begins before
+// managerHost runs a real manager, and is its manager.Simulator.
+type managerHost struct {
+	*manager.Manager
+	w      *World
+	daemon *daemon
+	stop   context.CancelFunc
 
-	hangs      bool // its disk does, so it applies nothing
-	leftBehind bool // it has noticed that
+	api      manager.API
+	handlers handlers
+	serving  context.Context // nil until it answers calls
 }
 
-// served is a session from the manager's side.
-type served struct {
-	feed     dispatcher.Feed
-	volumes  dispatcher.VolumeFeed
-	binds    dispatcher.BindFeed
-	stream   *stream
-	pending  []state.Command // reports that must be proposed
-	taken    uint64
-	inFlight bool
+// raftDisk is the disk with a manager's log.
+type raftDisk struct {
+	files   *vfs.Mem
+	slow    time.Duration // the longest time for a write, if it is slow
+	hangs   bool
+	isFull  bool
+	stalled []func() // the writes that wait while it hangs
 }
 
-func newManager(n *node) *manager {
-	m := &manager{node: n}
-	m.forget()
-	n.w.every(closeGoneEvery, m.closeLostSessions)
-	return m
+func (d *raftDisk) isHealthy() bool { return !d.hangs && !d.isFull }
+
+// manager returns the node's manager, or nil if none runs.
+func (n *node) manager() *managerHost {
+	if n.daemon == nil {
+		return nil
+	}
+	return n.daemon.host
 }
 
-// forget drops all that ends with the daemon.
-func (m *manager) forget() {
-	m.sessions, m.acks, m.steps, m.flushing = map[model.NodeID]*served{}, nil, &dispatcher.Steps{}, false
-}
-
-// learn applies the log up to an entry.
-func (m *manager) learn(index int) {
-	if index <= m.index || m.hangs {
-		return
-	}
-	m.index, m.view = index, m.w.group.log[index].s
-	if m.w.group.leader == m.node {
-		m.w.group.plan()
-		m.publishTables()
-	}
-	if m.flushing {
-		return
-	}
-	m.flushing = true
-	m.w.after(max(coalesceFor, m.paused-m.w.now), m.guard(m.round))
-}
-
-// round tells all sessions what has changed.
-func (m *manager) round() {
-	var cost dispatcher.Cost
-	for _, n := range m.w.nodes {
-		if ss := m.sessions[n.id]; ss != nil && ss.feed.Node != "" {
-			m.sendDelta(ss, &cost)
-		}
-	}
-	m.flushing, m.paused = false, m.w.now+cost.Pause(m.view.NodeCount())
-}
-
-// open handles an agent's Hello. It commits the session to the state, and then sends the welcome and the complete set.
-func (m *manager) open(s *stream, cmd state.OpenSession, epoch uint64, welcome func(epoch uint64)) {
-	n, ok := m.view.Node(s.agent.id)
-	old := m.sessions[s.agent.id]
-	if !ok || cmd.Node != n.ID || epoch != 0 && n.Epoch != epoch || old != nil && old.stream == nil {
-		s.close(s.managerEnd)
-		return
-	}
-	ss := &served{stream: s}
-	m.sessions[s.agent.id] = ss
-	s.managerEnd.closed = m.guard(func() { m.left(ss) })
-	if old != nil {
-		m.end(old)
-	}
-	cmd.Manager, cmd.NewEpoch = m.id, epoch == 0
-	cmds := []state.Command{cmd}
-	if m.view.WantsReport(s.agent.id) {
-		cmds = append(cmds, state.ReportUse{Node: s.agent.id})
-	}
-	m.w.group.propose(m.node, cmds, func(r []state.Result, ok bool) {
-		if !ok || r[0].Err != nil || !s.managerEnd.open {
-			s.close(s.managerEnd)
-			return
-		}
-		ss.feed = dispatcher.Feed{Manager: m.id, Node: s.agent.id, Epoch: r[0].Epoch, Steps: m.steps}
-		s.tell(func() { welcome(ss.feed.Epoch) })
-		if ss.feed.Check(m.view) != nil {
-			m.end(ss)
-			return
-		}
-		m.sendComplete(ss)
+func (d *daemon) startManager() {
+	m := &managerHost{w: d.w, daemon: d, handlers: handlers{}}
+	var err error
+	m.Manager, err = manager.New(manager.Config{
+		Identity: d.identity, DataDir: managerDir, FS: d.raftDisk.files, AdvertiseAddr: d.apiAddr(),
+		Bootstrap: d.bootstrap, JoinVia: d.managerAddrs, MaxLevel: d.level, TrustedUnderlay: true,
+		PublishTables: d.tablesPublisher(), Logger: d.logger(), Simulator: m,
 	})
-}
-
-func (m *manager) end(ss *served) {
-	ss.stream.close(ss.stream.managerEnd)
-}
-
-// left removes a session whose stream has ended.
-func (m *manager) left(ss *served) {
-	if id := ss.stream.agent.id; m.sessions[id] == ss {
-		delete(m.sessions, id)
-		if n, ok := m.view.Node(id); ok {
-			m.closeIfLost(n)
-		}
-	}
-}
-
-// closeLostSessions proposes to close the sessions that belong to this manager in the state, but no longer exist.
-func (m *manager) closeLostSessions() {
-	if m.daemon == nil {
-		return
-	}
-	for n := range m.view.Nodes() {
-		m.closeIfLost(n)
-	}
-}
-
-func (m *manager) closeIfLost(n model.Node) {
-	if n.Status.State != model.NodeReady || n.Status.Manager != m.id || m.sessions[n.ID] != nil {
-		return
-	}
-	stand := &served{} // placeholder, so that a new session begins only after the end of the old one
-	m.sessions[n.ID] = stand
-	cmd := state.CloseSession{Node: n.ID, Epoch: n.Epoch, Manager: m.id}
-	m.w.group.propose(m.node, []state.Command{cmd}, func([]state.Result, bool) {
-		if m.sessions[n.ID] == stand {
-			delete(m.sessions, n.ID)
-		}
-	})
-}
-
-// overWire returns a copy of a value after encoding and decoding. So no memory is shared between the two sides.
-// The nodes of a large cluster do share it, so that they fit into one process. Runs with clients save the time.
-func overWire[T, P any](w *World, v T, to func(T) P, from func(P) (T, error)) T {
-	if w.figures != nil || w.programs != nil {
-		return v
-	}
-	out, err := from(to(v))
 	if err != nil {
 		panic(err)
 	}
-	return out
+	d.host, d.bootstrap = m, nil
+	var ctx context.Context
+	ctx, m.stop = context.WithCancel(d.ctx)
+	d.spawn("manager", func(context.Context) error { return m.Run(ctx) }, m.ended)
 }
 
-func (m *manager) sendComplete(ss *served) {
-	set := overWire(m.w, ss.feed.Complete(m.view), wire.AssignmentSetToProto, wire.AssignmentSetFromProto)
-	a := ss.stream.agent
-	ss.stream.tell(a.guard(func() { a.daemon.complete(ss.stream, set) }))
-	m.sendBindPaths(ss)
-}
-
-func (m *manager) sendDelta(ss *served, cost *dispatcher.Cost) {
-	if ss.feed.Check(m.view) != nil {
-		m.end(ss)
-		return
+// ended does what a daemon does when its manager has ended.
+func (m *managerHost) ended(err error) {
+	d := m.daemon
+	switch {
+	case errors.Is(err, manager.ErrSucceeded):
+		d.newestEpoch = m.SucceededBy()
+		fallthrough
+	case err == nil, errors.Is(err, context.Canceled), errors.Is(err, manager.ErrNoManager):
+		d.w.note("%s is no longer a manager", d.name)
+		d.wantedRole, d.raftDisk.files = model.RoleWorker, vfs.NewMem()
+	case !errors.Is(err, vfs.ErrNoSpace):
+		d.w.fail("the manager of %s ends: %v", d.name, err)
 	}
-	m.sendVolumeRecords(ss)
-	m.sendBindPaths(ss)
-	d, changed := ss.feed.Delta(m.view)
-	cost.Add(d, changed)
-	if !changed {
-		m.acknowledge(ss)
-		return
-	}
-	d = overWire(m.w, d, wire.DeltaToProto, wire.DeltaFromProto)
-	a := ss.stream.agent
-	ss.stream.tell(a.guard(func() { a.daemon.delta(ss.stream, d) }))
-}
-
-// applied handles an agent's acknowledgement of a revision.
-func (m *manager) applied(ss *served, revision uint64) {
-	ss.feed.Applied(revision)
-	m.acknowledge(ss)
-}
-
-// acknowledge gathers the acknowledgements of all sessions for a moment, and proposes them together.
-func (m *manager) acknowledge(ss *served) {
-	ack, waited := ss.feed.Acknowledge(m.view)
-	if !waited {
-		return
-	}
-	m.acks = append(m.acks, ack)
-	if len(m.acks) > 1 {
-		return
-	}
-	m.w.after(coalesceFor, m.guard(func() {
-		acks := m.acks
-		m.acks = nil
-		m.w.group.propose(m.node, acks, func(_ []state.Result, ok bool) {
-			for _, c := range acks {
-				if ss := m.sessions[c.(state.Acknowledge).Node]; !ok && ss != nil && ss.feed.Node != "" {
-					m.acknowledge(ss)
-				}
-			}
-		})
+	d.w.after(time.Second, d.guard(func() {
+		d.host = nil
+		d.followRole()
 	}))
 }
 
-// report handles a batch of task statuses. It proposes them until they are committed or the session has ended.
-func (m *manager) report(ss *served, updates []session.Update) {
-	for _, u := range updates {
-		ss.pending = append(ss.pending, state.UpdateTaskStatus{
-			Task: u.Task, Status: u.Status, Node: ss.feed.Node, Epoch: ss.feed.Epoch,
-			SlotInherits: u.Status.State.Terminal(),
-		})
-	}
-	ss.taken++
-	m.commitReports(ss)
+func (m *managerHost) Serve(ctx context.Context, api manager.API) {
+	m.api = api
+	api.Register(m)
+	m.w.post(m.daemon.name, func() { m.serving = ctx })
+	<-ctx.Done()
 }
 
-func (m *manager) commitReports(ss *served) {
-	if ss.inFlight || len(ss.pending) == 0 {
-		return
+func (m *managerHost) DialOptions() []grpc.DialOption { return m.daemon.dialOptions() }
+
+func (m *managerHost) ReadClock() logclock.Reading {
+	now := time.Now()
+	return logclock.Reading{Wall: now.Add(m.daemon.fast), Monotonic: now.Sub(m.w.began)}
+}
+
+func (m *managerHost) ConfigureRaft(cfg *raftnode.Config) {
+	cfg.SegmentSize, cfg.SnapshotEvery, cfg.AuditEvery = segmentSize, m.w.snapshotEvery, m.w.snapshotEvery
+	var sources [raftnode.Rounds]string
+	for kind := range sources {
+		sources[kind] = fmt.Sprint(m.daemon.name, " raft ", kind)
 	}
-	ss.inFlight = true
-	cmds, count := ss.pending, ss.taken
-	ss.pending = nil
-	m.w.group.propose(m.node, cmds, func(_ []state.Result, ok bool) {
-		ss.inFlight = false
-		if m.sessions[ss.feed.Node] != ss {
-			return
-		}
-		if ok {
-			a := ss.stream.agent
-			ss.stream.tell(a.guard(func() { a.daemon.committed(ss.stream, count) }))
-		} else {
-			ss.pending = append(cmds, ss.pending...)
-		}
-		m.commitReports(ss)
+	cfg.AwaitTurn = func(ctx context.Context, kind raftnode.Work) {
+		m.awaitTurn(ctx, sources[kind], func(grant func()) {
+			if kind == raftnode.WorkLog || kind == raftnode.WorkSnapshot {
+				m.write(grant)
+			} else {
+				m.w.after(0, grant)
+			}
+		})
+	}
+}
+
+// awaitTurn blocks a goroutine of the manager until schedule has let its argument be called.
+func (m *managerHost) awaitTurn(ctx context.Context, source string, schedule func(grant func())) {
+	turn := make(chan struct{})
+	grant := m.daemon.guard(func() {
+		close(turn)
+		synctest.Wait()
 	})
+	m.w.post(source, m.daemon.guard(func() { schedule(grant) }))
+	select {
+	case <-turn:
+	case <-ctx.Done():
+	}
+}
+
+// write calls done when the disk has taken its time.
+func (m *managerHost) write(done func()) {
+	disk := &m.daemon.raftDisk
+	most := max(syncTime, disk.slow)
+	m.w.after(m.w.between(most/2, most), func() {
+		if disk.hangs {
+			disk.stalled = append(disk.stalled, done)
+		} else {
+			done()
+		}
+	})
+}
+
+func (m *managerHost) AwaitTurn(ctx context.Context, batch []byte) {
+	sum := 0 // of the bytes, because the encoding has the entries of maps in any order
+	for _, b := range batch {
+		sum += int(b)
+	}
+	m.awaitTurn(ctx, fmt.Sprint(m.daemon.name, " proposes ", len(batch), sum), func(grant func()) {
+		m.w.after(m.w.between(0, m.w.perNode(planPerNode))+m.w.raceWith(batch), grant)
+	})
+}
+
+func (m *managerHost) Planned(view *state.State, now time.Time, plan []state.Command) {
+	m.w.post(m.daemon.name+" plans", func() { m.w.checkPlan(view, now, plan) })
+}
+
+func (m *managerHost) Applied(index uint64, b state.Batch, results []state.Result, changes []state.Change) {
+	m.w.post(m.daemon.name+" applies", func() { m.w.record(m.View(), entry{index, b, results, changes}) })
+}
+
+// managers returns the nodes whose managers run in the cluster's current epoch.
+func (w *World) managers() (all []*node) {
+	for _, n := range w.nodes {
+		if m := n.manager(); m != nil && m.serving != nil && m.serving.Err() == nil && epochOf(m.View()) == epochOf(w.truth()) {
+			all = append(all, n)
+		}
+	}
+	return all
+}
+
+// leader returns the manager that leads, if it can commit. Otherwise it returns nil.
+func (w *World) leader() *node {
+	for _, n := range w.managers() {
+		st := n.manager().Raft()
+		if !st.IsLeader || !n.raftDisk.isHealthy() {
+			continue
+		}
+		margin := 0
+		for _, p := range st.Members {
+			switch member := w.byID[model.NodeID(p.NodeID)]; {
+			case !p.Voter:
+			case w.follows(member, n):
+				margin++
+			default:
+				margin--
+			}
+		}
+		if margin > 0 {
+			return n
+		}
+	}
+	return nil
+}
+
+// follows reports whether the manager of a node stores what a leader commits.
+func (w *World) follows(n, leader *node) bool {
+	m := n.manager()
+	works := m != nil && n.raftDisk.isHealthy() && w.calls(n, leader) && w.calls(leader, n)
+	return works && m.Raft().Leader == leader.manager().Raft().ID && epochOf(m.View()) == epochOf(w.truth())
+}
+
+// someManager returns a manager for a call, or nil. It prefers those that work.
+func (w *World) someManager() *node {
+	all := w.managers()
+	if leader := w.leader(); leader != nil {
+		all = filter(all, func(n *node) bool { return w.follows(n, leader) })
+	}
+	if len(all) == 0 {
+		return nil
+	}
+	return all[w.rnd.IntN(len(all))]
 }

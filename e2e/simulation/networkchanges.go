@@ -4,95 +4,53 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
-	"time"
-
-	"google.golang.org/protobuf/types/known/fieldmaskpb"
 
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
+	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// RunWithNetworkChanges is Run with users who change the settings of networks, also back before a change has ended.
-func RunWithNetworkChanges(seed uint64) (failures, trace []string) {
-	w := New(seed, 4)
-	w.protections = map[model.NetworkID][]protection{}
-	w.lastDown = map[model.NodeID]uint64{}
-	s := &schedule{World: w}
-	if seed%2 == 1 { // subnets of five addresses, so that networks grow during the changes
-		c, _ := w.group.truth().Cluster()
-		c.Spec.AddrPools = []model.AddrPool{{Base: netip.MustParsePrefix("10.0.0.0/16"), Size: 29}}
-		w.group.commit([]state.Command{state.UpdateCluster{Spec: c.Spec}})
-	}
-	w.run(4 * time.Second)
-	s.user(s.network("app"), s.network("back"))
-	w.run(time.Second)
-	for i := range 2 + w.rnd.IntN(3) {
-		s.user(s.create("s" + strconv.Itoa(i)))
-	}
-	w.run(8 * time.Second)
-
-	changing := true
-	var again func()
-	again = func() {
-		if changing {
-			s.changeNetwork()
-			w.after(w.between(20*time.Millisecond, 3*time.Second), again)
-		}
-	}
-	again()
-	w.run(w.between(0, 5*time.Second))
-	s.cuts()
-	changing = false
-	w.run(30 * time.Second)     // until there is a leader
-	for _, n := range w.nodes { // a global service waits for a drained node
-		if is, _ := w.group.truth().Node(n.id); is.Spec.Availability != model.AvailabilityActive {
-			is.Spec.Availability = model.AvailabilityActive
-			w.group.commit([]state.Command{state.UpdateNode{ID: n.id, Spec: is.Spec}})
-		}
-	}
-	w.group.catchUp()
-	w.run(2 * time.Minute)
-	w.quiet()
-	w.changesHaveEnded()
-	return w.failures, w.trace
-}
-
-// changeNetwork turns one setting of a network over, or the encryption of all.
-func (s *schedule) changeNetwork() {
-	if s.group.leader == nil {
-		return
-	}
-	api, ctx := s.api()
-	all := slices.Collect(s.group.truth().Networks())
-	n := all[s.rnd.IntN(len(all))]
-	field := []string{"encrypted", "encrypted", "internal", "internal", "ipv6", "all"}[s.rnd.IntN(6)]
+// changeNetwork turns one setting of a network over, or the encryption of all. An earlier change may be under way.
+func (d *driver) changeNetwork() {
+	ingress, _ := d.truth().IngressNetwork()
+	n := d.pickNetwork(append(d.overlays(), ingress))
+	field := pick(d, "field", "encrypted", "encrypted", "internal", "internal", "ipv6", "all")
 	if n.Spec.Ingress && field == "internal" {
 		return
 	}
+	d.data.hasInterventions = true
 	var err error
-	if c, _ := s.group.truth().Cluster(); field == "all" {
-		s.note("--encrypt-all=%t", !c.Spec.Encryption.All)
-		api.TrustedUnderlay = true
-		_, err = api.UpdateCluster(ctx, &pb.UpdateClusterRequest{
-			Spec:       &pb.ClusterSpec{Encryption: &pb.Encryption{All: !c.Spec.Encryption.All}},
-			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{"encryption.all"}},
+	if c, _ := d.truth().Cluster(); field == "all" {
+		_, err = d.api.UpdateCluster(d.ctx, &pb.UpdateClusterRequest{
+			Spec: &pb.ClusterSpec{Encryption: &pb.Encryption{All: !c.Spec.Encryption.All}}, UpdateMask: mask("encryption.all"),
 		})
 	} else {
-		s.note("%s of %s is turned over", field, n)
-		_, err = api.UpdateNetwork(ctx, &pb.UpdateNetworkRequest{
-			Ref:        string(n.ID),
-			Spec:       &pb.NetworkSpec{Encrypted: !n.Spec.Encrypted, Internal: !n.Spec.Internal, Ipv6: true},
-			UpdateMask: &fieldmaskpb.FieldMask{Paths: []string{field}},
+		_, err = d.api.UpdateNetwork(d.ctx, &pb.UpdateNetworkRequest{
+			Ref: string(n.ID), UpdateMask: mask(field),
+			Spec: &pb.NetworkSpec{Encrypted: !n.Spec.Encrypted, Internal: !n.Spec.Internal, Ipv6: true},
 		})
 	}
 	// An internal network has no gateway, so its members may have all addresses of a small subnet.
 	if err != nil && !strings.Contains(err.Error(), "no free address for a gateway") {
-		s.fail("the change is refused: %v", err)
+		d.fail("the change is refused: %v", err)
 	}
+}
+
+// changeSubnets adds a subnet to a network, or removes its first one.
+func (d *driver) changeSubnets() {
+	n := d.pickNetwork(filter(d.overlays(), func(n model.Network) bool { return len(n.Subnets) > 0 }))
+	var change model.SubnetChange
+	if len(n.Subnets) > 1 && d.flag("remove", 2) {
+		change.Remove = []netip.Prefix{n.Subnets[0].Prefix}
+		d.data.hasInterventions = true
+	} else {
+		subnet := netip.PrefixFrom(netip.AddrFrom4([4]byte{10, 200, byte(d.taken.Number), 0}), 24)
+		change.Add = []model.IPAMConfig{{Subnet: subnet}}
+	}
+	_, _ = d.api.UpdateNetwork(d.ctx, wire.SubnetChangeToProto(string(n.ID), change))
 }
 
 // protection is what users have asked of a network, from a revision on.
@@ -104,7 +62,7 @@ type protection struct {
 
 // noteProtections follows each state of the managers. When a change ends, every live node must have it.
 func (w *World) noteProtections(s *state.State) {
-	if w.protections == nil {
+	if !w.judgesNetworks() {
 		return
 	}
 	for n := range s.Nodes() {
@@ -133,7 +91,7 @@ func isClosed(n overlay.Network) bool { return len(n.Addrs) == 0 && !n.Ingress }
 // appliedNetwork returns a network in the kernel of a node, unless the node has yet to catch up after it was down.
 func (w *World) appliedNetwork(n *node, id model.NetworkID) (overlay.Network, bool) {
 	at := slices.IndexFunc(n.kernel.overlay.Networks, func(o overlay.Network) bool { return o.ID == id && o.VNI != overlay.TwinVNI })
-	if at < 0 || n.kernel.set.Revision <= w.lastDown[n.id] {
+	if at < 0 || n.kernel.set.Revision <= w.lastDown[n.id] || n.kernel.set.Cluster.Epoch != epochOf(w.truth()) {
 		return overlay.Network{}, false
 	}
 	return n.kernel.overlay.Networks[at], true
@@ -149,7 +107,7 @@ func (w *World) checkProtection(n *node) {
 		}
 		mayBePlain, mayBeOpen := false, false
 		for _, p := range w.protections[id] {
-			if p.revision > n.kernel.set.Revision {
+			if p.revision > max(n.kernel.set.Revision, n.kernel.set.TablesRevision) {
 				break
 			}
 			mayBePlain = !p.encrypted || mayBePlain && !p.settled
@@ -168,26 +126,27 @@ func (w *World) checkProtection(n *node) {
 	}
 }
 
-// changesHaveEnded checks that all networks and their members are as if they had been created with their settings.
-func (w *World) changesHaveEnded() {
-	s := w.group.truth()
+// checkNetworks checks that all networks and their members are as if they had been created with their settings.
+func (w *World) checkNetworks() error {
+	s := w.truth()
 	for n := range s.Networks() {
 		if n.Changing || n.Switching || n.Closing || n.Encrypted != s.ShouldEncrypt(n) {
-			w.fail("%s does not end: %v", n, s.NetworkNotes(n))
+			return fmt.Errorf("%s does not end: %v", n, s.NetworkNotes(n))
 		}
 		for v := range s.ServicesByNetwork(n.ID) {
 			if vips := v.VIPOn(n.ID); len(vips) > 0 && len(vips) != len(n.Families()) && !v.Removing {
-				w.fail("%s has the virtual IPs %v on %s", v.Spec.Name, vips, n)
+				return fmt.Errorf("%s has the virtual IPs %v on %s", v.Spec.Name, vips, n)
 			}
 		}
 	}
 	for t := range s.Tasks() {
-		if node, _ := s.Node(t.Node); t.Wanted() && node.Status.State == model.NodeReady {
+		if node, _ := s.Node(t.Node); t.Wanted() && !t.Standalone() && node.Status.State == model.NodeReady {
 			if err := endpointsFit(s, t); err != nil {
-				w.fail("%s: %v", t.SlotName(), err)
+				return fmt.Errorf("%s: %w", t.SlotName(), err)
 			}
 		}
 	}
+	return nil
 }
 
 func endpointsFit(s *state.State, t model.Task) error {

@@ -56,13 +56,14 @@ func (d *daemon) plan() {
 	if d.w.tables && d.w.figures == nil { // in a large cluster, the checks take too long
 		d.checkPlan()
 	}
-	if d.w.data != nil {
-		d.followVolumes(d.set.Tasks)
-	}
+	d.followVolumes(d.set.Tasks)
 	d.paused = d.w.now + min(pausePerObject*time.Duration(len(d.set.Nodes)+len(d.set.Endpoints)), mostPause)
 	d.w.figures.planned(d, last)
 	assigned := map[model.TaskID]bool{}
 	for _, t := range d.want.Tasks {
+		if t.Standalone() {
+			continue
+		}
 		assigned[t.ID] = true
 		r := d.runners[t.ID]
 		if r == nil {
@@ -85,11 +86,14 @@ const watchedOneIn = 25
 // watched reports whether checks look at the node all the time. Nothing depends on the names and the kernel's tables of
 // the others, so these are only computed when differs asks for them.
 func (n *node) watched() bool {
-	return n.w.programs == nil && (n.w.figures == nil || n.at%watchedOneIn == managers)
+	return n.w.programs == nil && (n.w.figures == nil || n.at%watchedOneIn == n.w.managerCount)
 }
 
+// judgesNetworks reports whether all nodes are watched.
+func (w *World) judgesNetworks() bool { return w.programs == nil && w.figures == nil }
+
 func (w *World) watched() []*node {
-	if w.figures == nil && w.programs == nil {
+	if w.judgesNetworks() {
 		return w.nodes
 	}
 	return slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return !n.watched() })
@@ -129,6 +133,9 @@ func (d *daemon) prune(assigned map[model.TaskID]bool) {
 		}
 		if l := d.loads[id]; l == nil || !l.there() || !l.task.Spec.HasData() {
 			delete(d.loads, id)
+			if l != nil && l.there() {
+				d.w.ended = d.w.now
+			}
 		} else if !l.status.Stopping {
 			l.stop()
 		}
@@ -154,7 +161,8 @@ func (d *daemon) apply() {
 		}
 		d.kernel = k
 		d.w.checkProtection(d.node)
-		d.acknowledge(want.Revision)
+		d.w.ports.check(d.node)
+		d.acknowledge(set)
 		d.reportSwitch()
 		for _, t := range want.Tasks {
 			if r := d.runners[t.ID]; r != nil && !r.steady {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/ingress"
-	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay/dns/records"
 	"github.com/swarmnet/swarmnet/overlay/gossip"
@@ -51,6 +50,9 @@ type call struct {
 type outcome struct {
 	servers []*workload
 	mayFail bool
+	// newest is the revision of the youngest task on its way. meetsCut is set if a link on that way is cut.
+	newest   uint64
+	meetsCut bool
 }
 
 func (w *World) newDataPath(setOf func(*node) model.AssignmentSet) *dataPath {
@@ -98,11 +100,11 @@ func (p *dataPath) admits(l *workload, from netip.Addr) bool {
 	return isPeer || inRange
 }
 
-// sourceFor returns the workload's address on the network of a destination.
-func (l *workload) sourceFor(to netip.Addr) netip.Addr {
+// sourceFor returns the workload's address on the network of a server's address. The server may be nil.
+func (l *workload) sourceFor(server *workload, to netip.Addr) netip.Addr {
 	for _, p := range l.addrs {
-		if p.Contains(to) {
-			return p.Addr()
+		if a := p.Addr(); server != nil && l.networks[a] == server.networks[to] && a.Is4() == to.Is4() {
+			return a
 		}
 	}
 	return netip.Addr{}
@@ -113,15 +115,18 @@ func (p *dataPath) connect(from *node, client *workload, service model.ServiceID
 	for _, a := range backends {
 		server, source := p.receiver(from, a), outsideClient
 		if client != nil {
-			source = client.sourceFor(a)
+			source = client.sourceFor(server, a)
 		}
-		listens := server != nil && server.task.Service == service && server.listens
+		listens := server != nil && server.task.Service == service && server.listens && !server.isAiling()
 		accepts := listens && p.admits(server, source)
 		replies := accepts && (client == nil || p.receiver(server.n, source) == client)
 		if replies {
-			out.servers = append(out.servers, server)
+			out.servers, out.newest = append(out.servers, server), max(out.newest, server.task.Meta.Created)
 		} else {
 			out.mayFail = true
+		}
+		if l := from.receiverIn(p.nodes[from].set, a); l != nil && !p.w.reaches(from, l.n) {
+			out.meetsCut = true
 		}
 	}
 	out.mayFail = out.mayFail || len(backends) == 0
@@ -149,9 +154,12 @@ func (p *dataPath) byName(client *workload, v model.Service) outcome {
 	on := p.nodes[client.n]
 	t := on.tasks[client.task.ID]
 	answer, _ := on.names.Lookup(records.Client{Networks: t.Lookup}, v.Spec.Name)
-	backends := answer.Addrs
+	hasRoute := func(a netip.Addr) bool { // a task may be older than its network's IPv6
+		return a.Is4() || slices.ContainsFunc(client.addrs, func(p netip.Prefix) bool { return p.Contains(a) })
+	}
+	backends := filter(answer.Addrs, hasRoute)
 	for _, vip := range t.VIPs {
-		if slices.Contains(answer.Addrs, vip.Addr) {
+		if slices.Contains(answer.Addrs, vip.Addr) && hasRoute(vip.Addr) {
 			backends = vip.Backends
 		}
 	}
@@ -162,10 +170,12 @@ func (p *dataPath) byName(client *workload, v model.Service) outcome {
 
 // passOn returns the outcome of a request whose servers so far call a further service.
 func (p *dataPath) passOn(before outcome, v model.Service) outcome {
-	after := outcome{mayFail: before.mayFail}
+	after := before
+	after.servers = nil
 	for _, client := range before.servers {
 		out := p.byName(client, v)
-		after.mayFail = after.mayFail || out.mayFail
+		after.mayFail, after.meetsCut = after.mayFail || out.mayFail, after.meetsCut || out.meetsCut
+		after.newest = max(after.newest, out.newest)
 		for _, server := range out.servers {
 			if !slices.Contains(after.servers, server) {
 				after.servers = append(after.servers, server)
@@ -180,8 +190,11 @@ type requestCheck struct {
 	w              *World
 	truth          model.AssignmentSet
 	actual, frozen *dataPath
-	// unchanged are the services that no user has changed since the first follower lost its session.
+	frozenSince    uint64 // the revision at which the first follower lost its session
+	// unchanged are the services that ran when the followers lost their sessions, and that no user has changed since.
 	unchanged []model.Service
+	// heardToStop has the tasks that are to stop in the last assignments of a follower.
+	heardToStop map[model.TaskID]bool
 }
 
 // checkRequests checks the requests of all followers, in a cluster at rest.
@@ -200,7 +213,23 @@ func (w *World) checkRequests(truth model.AssignmentSet) {
 	if len(followers) == 0 {
 		return
 	}
-	c := requestCheck{w: w, truth: truth}
+	c := requestCheck{w: w, truth: truth, frozenSince: frozenSince, heardToStop: map[model.TaskID]bool{}}
+	hadIdleTask := map[model.ServiceID]bool{}
+	for _, n := range followers {
+		wasAway := func(ep model.PeerEndpoint) bool {
+			is, _ := w.truth().Node(ep.Node)
+			hasReturned := is.Status.State == model.NodeReady || is.Applied > n.frozen.Revision
+			return ep.Meta.Created <= n.frozen.Revision && n.frozen.Nodes[ep.Node].Status.State != model.NodeReady && hasReturned
+		}
+		for _, ep := range n.daemon.reading.Set.Endpoints { // also one that was hidden while its node was away
+			hadIdleTask[ep.Service] = hadIdleTask[ep.Service] || wasAway(ep)
+		}
+		for _, ep := range n.frozen.Endpoints {
+			wasStarting := ep.Desired <= model.DesireRunning && ep.State < model.TaskRunning
+			hadIdleTask[ep.Service] = hadIdleTask[ep.Service] || wasStarting || wasAway(ep)
+			c.heardToStop[ep.Task] = c.heardToStop[ep.Task] || ep.Desired > model.DesireRunning
+		}
+	}
 	c.actual = w.newDataPath(func(n *node) model.AssignmentSet { return n.daemon.reading.Set })
 	c.frozen = w.newDataPath(func(n *node) model.AssignmentSet {
 		if slices.Contains(followers, n) {
@@ -209,7 +238,7 @@ func (w *World) checkRequests(truth model.AssignmentSet) {
 		return n.daemon.reading.Set
 	})
 	for _, id := range sorted(truth.Services) {
-		if v := truth.Services[id]; v.SpecUpdated <= frozenSince && !v.Removing {
+		if v := truth.Services[id]; v.SpecUpdated <= frozenSince && !v.Removing && !hadIdleTask[id] {
 			c.unchanged = append(c.unchanged, v)
 		}
 	}
@@ -254,6 +283,7 @@ func (c requestCheck) checkFollower(n *node) {
 func (c requestCheck) compare(request string, frozen, actual outcome, passed int) {
 	switch {
 	case len(frozen.servers) == 0, slices.ContainsFunc(frozen.servers, c.isExempt):
+	case actual.meetsCut && actual.newest > c.frozenSince: // the follower cannot see the links of a successor
 	case len(actual.servers) == 0:
 		c.w.fail("%s: no request is served, and frozen nodes would serve it by %s", request, describe(frozen))
 	case actual.mayFail && !frozen.mayFail:
@@ -275,19 +305,13 @@ func describe(o outcome) string {
 
 // isExempt reports whether the requests that pass a workload may fail.
 func (c requestCheck) isExempt(l *workload) bool {
-	return c.w.stoppedInSession[l.task.ID] || c.hasLostItsAddress(l)
+	return c.w.stoppedInSession[l.task.ID] || c.heardToStop[l.task.ID] || c.hasLostItsAddress(l)
 }
 
-// noteStoppedTasks records the tasks that the managers tell to stop while they take their nodes for connected.
-func (w *World) noteStoppedTasks(s *state.State) {
-	if w.stoppedInSession == nil {
-		return
-	}
-	for t := range s.Tasks() {
-		n := s.Shared().Node(t.Node)
-		if t.Desired > model.DesireRunning && n != nil && n.Status.State == model.NodeReady {
-			w.stoppedInSession[t.ID] = true
-		}
+// noteStop records a task that the managers tell to stop while they take its node for connected.
+func (w *World) noteStop(t model.Task) {
+	if n := w.truth().Shared().Node(t.Node); t.Desired > model.DesireRunning && n != nil && n.Status.State == model.NodeReady {
+		w.stoppedInSession[t.ID] = true
 	}
 }
 
@@ -314,7 +338,8 @@ func (c requestCheck) checkHiddenTasksRefuse(client *workload) {
 			continue
 		}
 		to := ep.Addr(false)
-		server, source := c.actual.receiver(client.n, to), client.sourceFor(to)
+		server := c.actual.receiver(client.n, to)
+		source := client.sourceFor(server, to)
 		if server != nil && source.IsValid() && (c.actual.admits(server, source) || c.frozen.admits(server, source)) {
 			c.w.fail("%s on %s may get through to %s, which is hidden", client.task.Name(), client.n.name, ep.TaskName)
 		}

@@ -2,11 +2,13 @@ package simulation
 
 import (
 	"net/netip"
+	"reflect"
 	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
+	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/agent/task"
 	"github.com/swarmnet/swarmnet/model"
 	"github.com/swarmnet/swarmnet/overlay/gossip"
@@ -22,13 +24,25 @@ const (
 
 // workload is the process of a task. It continues when the daemon ends.
 type workload struct {
-	n       *node
-	task    model.Task
-	status  executor.Status
-	listens bool
-	sick    bool          // it fails its health check, and keeps running
-	since   time.Duration // time since when listens is set
-	addrs   []netip.Prefix
+	n        *node
+	task     model.Task
+	status   executor.Status
+	listens  bool
+	sick     bool          // it fails its health check, and keeps running
+	since    time.Duration // time since when listens is set
+	addrs    []netip.Prefix
+	networks map[netip.Addr]model.NetworkID // of addrs
+	leased   time.Duration                  // the beginning of its lease, if it has fencing
+}
+
+func (l *workload) takeAddrs(t desired.Task) {
+	l.addrs, l.networks = nil, map[netip.Addr]model.NetworkID{}
+	for _, ep := range t.Endpoints {
+		l.addrs = append(l.addrs, ep.Addrs...)
+		for _, p := range ep.Addrs {
+			l.networks[p.Addr()] = ep.Network
+		}
+	}
 }
 
 // changed wakes the task's runner, if the daemon is running.
@@ -55,6 +69,17 @@ func (l *workload) powerCut() {
 	}
 }
 
+// lease renews the lease of a workload with fencing. Its shim stops it when that expires.
+func (l *workload) lease(began time.Duration) {
+	w := l.n.w
+	l.leased = began
+	w.after(max(0, began+l.task.Spec.NodeLoss.FenceAfter-w.now), func() {
+		if l.leased == began && l.there() && !l.status.Stopping {
+			l.stop()
+		}
+	})
+}
+
 // there reports whether the workload still runs. It may have been removed, or ended by a power failure.
 func (l *workload) there() bool {
 	return l.n.on && l.n.loads[l.status.ID] == l && l.status.Phase < executor.Ended
@@ -62,21 +87,27 @@ func (l *workload) there() bool {
 
 // runner applies task.Decide to one task, like the agent's runner.
 type runner struct {
-	d        *daemon
-	id       model.TaskID
-	want     desired.Task
-	have     bool   // whether want is set
-	told     uint64 // revision of the last change in want
-	rows     map[model.EndpointID]gossip.EndpointState
-	nets     map[model.EndpointID]model.NetworkID
-	reported model.TaskStatus
-	sandbox  bool // the sandbox is desired
-	poked    bool
-	steady   bool // its task runs as it should, so that a pass over the kernel means nothing to it
+	d          *daemon
+	id         model.TaskID
+	since      time.Duration
+	want       desired.Task
+	have       bool   // whether want is set
+	told       uint64 // revision of the last change in want
+	rows       map[model.EndpointID]gossip.EndpointState
+	rowsSince  time.Duration // their last change
+	nets       map[model.EndpointID]model.NetworkID
+	reportedIn uint64 // the cluster's epoch
+	reported   model.TaskStatus
+	sandbox    bool // the sandbox is desired
+	poked      bool
+	steady     bool // its task runs as it should, so that a pass over the kernel means nothing to it
 }
 
 func newRunner(d *daemon, id model.TaskID) *runner {
-	return &runner{d: d, id: id, rows: map[model.EndpointID]gossip.EndpointState{}, nets: map[model.EndpointID]model.NetworkID{}}
+	return &runner{
+		d: d, id: id, since: d.w.now,
+		rows: map[model.EndpointID]gossip.EndpointState{}, nets: map[model.EndpointID]model.NetworkID{},
+	}
 }
 
 func (r *runner) poke() {
@@ -99,7 +130,8 @@ func (r *runner) step() {
 		in.Workload, in.NotListening = load.status, !load.listens
 	}
 	stops := r.want.Desired >= model.DesireShutdown || r.want.Status.State.Terminal()
-	in.InBalancers = stops && r.d.kernel.revision < r.told
+	isOfFormerEpoch := r.d.kernel.set.Cluster.Epoch != r.d.planned.Cluster.Epoch
+	in.InBalancers = stops && (r.d.kernel.revision < r.told || isOfFormerEpoch)
 	_, in.Network = r.d.kernel.sandbox[r.id]
 	in.AwaitsEndpoints = r.want.AwaitsEndpoints()
 	in.Lingers = stops && load != nil && r.lingers(load)
@@ -148,7 +180,9 @@ func (r *runner) mustWait() bool {
 			return true
 		}
 	}
-	if r.d.fences(r.want.Task) || r.d.lacksData(r.want.Spec) || r.awaitsOwner() {
+	// The judges of data must hear the answer to a command before it has an effect.
+	awaitsJudges := r.d.w.isAwaiting && r.want.Spec.HasData()
+	if r.d.lacksLease(r.want.Task) || r.d.lacksData(r.want.Spec) || r.awaitsOwner() || awaitsJudges {
 		r.d.w.after(lookEvery, r.poke)
 		return true
 	}
@@ -159,6 +193,12 @@ func (r *runner) mustWait() bool {
 func (r *runner) update(t desired.Task, revision uint64) {
 	if !r.have || r.want.Desired != t.Desired || r.want.Status.State != t.Status.State {
 		r.told, r.steady = revision, false
+	}
+	if l := r.d.loads[r.id]; l != nil && len(t.Endpoints) > 0 && !reflect.DeepEqual(t.Endpoints, r.want.Endpoints) {
+		l.takeAddrs(t) // its network has got IPv6
+	}
+	if epoch := r.d.set.Cluster.Epoch; epoch != r.reportedIn {
+		r.reported, r.reportedIn, r.steady = model.TaskStatus{}, epoch, false
 	}
 	r.want, r.have = t, true
 	if !r.steady {
@@ -175,7 +215,7 @@ func (r *runner) report(st model.TaskStatus) {
 		st.At = r.d.clock()
 	}
 	r.reported = st
-	r.d.report(r.id, st)
+	r.d.tell(func(s *session.Session) { s.Report(r.id, st) })
 }
 
 func (r *runner) publish(state gossip.EndpointState) {
@@ -185,7 +225,7 @@ func (r *runner) publish(state gossip.EndpointState) {
 	}
 	for _, ep := range r.want.Endpoints {
 		if r.rows[ep.ID] != state {
-			r.rows[ep.ID], r.nets[ep.ID] = state, ep.Network
+			r.rows[ep.ID], r.nets[ep.ID], r.rowsSince = state, ep.Network, r.d.w.now
 			r.d.w.figures.published(r.d.w.now, ep.ID, state)
 			r.d.endpoints.Set(ep.Network, ep.ID, state)
 		}
@@ -202,13 +242,15 @@ func (r *runner) withdraw() {
 func (r *runner) start() {
 	w := r.d.w
 	l := &workload{n: r.d.node, task: r.want.Task, status: executor.Status{ID: r.id, Phase: executor.Starting}}
-	for _, ep := range r.want.Endpoints {
-		l.addrs = append(l.addrs, ep.Addrs...)
+	l.takeAddrs(r.want)
+	if w.figures == nil { // in a large cluster, the checks take too long
+		w.data.starts(l)
 	}
 	if l.task.Spec.RunOf != nil {
 		l.claim()
-	} else {
-		w.data.starts(l)
+	}
+	if l.task.Spec.NodeLoss.FenceAfter > 0 {
+		l.lease(r.d.leases[r.id])
 	}
 	l.n.touch(l.task)
 	r.d.loads[r.id] = l
@@ -234,9 +276,8 @@ func (r *runner) stop(l *workload) {
 	if l == nil || l.status.Stopping {
 		return
 	}
-	if r.d.w.data == nil {
-		r.d.w.stopped(r.d.node, r.want, l.addrs)
-	}
+	r.d.w.stopped(r.d.node, r.want, l.addrs)
+	r.d.w.data.stops(l)
 	l.stop()
 }
 
@@ -245,7 +286,6 @@ func (l *workload) stop() {
 	if l.task.Spec.HasData() {
 		last = l.task.Spec.StopGracePeriod
 	}
-	w.data.stops(l)
 	l.status.Stopping = true
 	w.after(w.between(stopFirst, last)+w.programs.stopDelay(l), func() {
 		if l.there() {

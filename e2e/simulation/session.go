@@ -1,159 +1,166 @@
 package simulation
 
 import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"testing/synctest"
 	"time"
 
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
 	"github.com/swarmnet/swarmnet/agent/session"
-	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 	"github.com/swarmnet/swarmnet/model"
-	"github.com/swarmnet/swarmnet/proto/wire"
+	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
 
-// connect tries to open a session with the next manager after a pause.
-func (d *daemon) connect(pause time.Duration) {
-	d.w.after(pause, d.guard(func() {
-		if d.stream != nil {
+// This file connects the model of an agent with its real session.
+
+const leaseInterval, leaseTimeout = time.Second, 2 * time.Second
+
+func (d *daemon) newSession() {
+	options := append(d.dialOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	d.session = session.New(session.Config{
+		Dial: func(_ context.Context, addr string) (*grpc.ClientConn, error) {
+			return grpc.NewClient(passthrough+addr, options...)
+		},
+		VolumeRecord: func(c model.VolumeCopy) {
+			d.post("gets a volume's record", func() {
+				d.uses.Change(c.Name, func(u *inventory.Use) { u.Record = c })
+				d.stepVolumes()
+			})
+		},
+		Checkup: func(context.Context, *pb.CheckupQuestion) (*pb.Checkup, error) { return &pb.Checkup{}, nil },
+		Floating: func(context.Context, model.FloatingSpec) (*pb.FloatingAnswer, error) {
+			return &pb.FloatingAnswer{Interface: "eth0"}, nil
+		},
+		Former: d.volumes.ledger.Join("simulated", inventory.Identity{Node: d.id, Machine: d.description().Machine()}),
+		Node:   d.id, Managers: d.managerAddrs, Describe: d.description, Last: d.saved, Binds: sharedFolders{d},
+		Logger: d.logger(), Rand: rand.New(rand.NewPCG(d.w.rnd.Uint64(), 0)),
+	})
+	if d.contact != "" {
+		d.session.Follow([]string{d.contact})
+	}
+	d.readSession()
+	d.set = d.assigned
+}
+
+func (d *daemon) runSession() {
+	go func() {
+		for {
+			select {
+			case <-d.ctx.Done():
+				return
+			case <-d.session.Changed():
+				d.post("has news", func() { d.readSession() })
+			}
+		}
+	}()
+	d.spawn("session", d.session.Run, func(error) {})
+}
+
+// readSession takes the session's news, and returns them.
+func (d *daemon) readSession() session.Reading {
+	r := d.session.Read()
+	isNew := r.Have && (r.Live != d.live || !d.have || r.Set.Revision != d.assigned.Revision ||
+		r.Set.Cluster.Epoch != d.assigned.Cluster.Epoch)
+	d.w.figures.told(d, r.Set)
+	d.assigned, d.have, d.live, d.epoch, d.peer = r.Set, r.Have, r.Live, r.Epoch, d.w.byAddr[r.Manager]
+	if isNew && r.Live {
+		d.saved, d.frozen = &r.Set, r.Set
+	}
+	if isNew {
+		d.followAssignedRole()
+	}
+	d.changed()
+	return r
+}
+
+// tell calls the session, and lets it send the message. Otherwise Go's scheduler would decide if two calls share one.
+func (d *daemon) tell(call func(*session.Session)) {
+	call(d.session)
+	synctest.Wait()
+}
+
+// acknowledge reports that the kernel follows a set.
+func (d *daemon) acknowledge(set model.AssignmentSet) {
+	if d.live && set.Cluster.Epoch == d.assigned.Cluster.Epoch {
+		d.tell(func(s *session.Session) { s.Applied(set.Revision) })
+	}
+}
+
+// reportPaths tells the managers which peers the node has lost.
+func (d *daemon) reportPaths() {
+	d.paths = nil
+	for at, o := range d.gossip.others {
+		if o.listed && o.seen && !o.alive && d.w.figures == nil {
+			d.paths = append(d.paths, model.PeerPath{Node: d.w.nodes[at].name, Kind: model.PathUnreachable})
+		}
+	}
+	d.tell(func(s *session.Session) { s.Paths(d.paths) })
+}
+
+// renewLeases renews the leases of the tasks with fencing.
+func (d *daemon) renewLeases() {
+	needsLease := func(r *runner) bool {
+		return r.want.Spec.NodeLoss.FenceAfter > 0 && r.want.Desired < model.DesireShutdown && !r.want.Status.State.Terminal()
+	}
+	if d.renewsLeases || !slices.ContainsFunc(sorted(d.runners), func(id model.TaskID) bool { return needsLease(d.runners[id]) }) {
+		return
+	}
+	d.renewsLeases = true
+	began := d.w.now
+	var tasks []model.TaskID
+	renew := func(ctx context.Context) (err error) {
+		tasks, _, err = d.session.RenewLeases(ctx, leaseTimeout)
+		return err
+	}
+	d.spawn("has leases", renew, func(err error) {
+		d.renewsLeases = false
+		if err != nil {
 			return
 		}
-		m := d.w.nodes[d.next%managers]
-		d.next++
-		again := d.w.between(pauseFirst, pauseLast)
-		switch {
-		case !d.w.reaches(d.node, m), m.hung != nil:
-			d.connect(welcomeWithin)
-		case m.daemon == nil, d.refused: // the connection is refused at once
-			d.connect(again)
-		default:
-			d.open(m)
-		}
-	}))
-}
-
-func (d *daemon) open(m *node) {
-	s := d.w.newStream(d.node, m)
-	d.stream = s
-	welcomed := false
-	s.agentEnd.closed = d.guard(func() {
-		if d.stream == s {
-			d.stream, d.welcomed = nil, false
-			if d.w.tables {
-				d.changed()
+		d.leases = map[model.TaskID]time.Duration{}
+		for _, id := range tasks {
+			d.leases[id] = began
+			if l := d.loads[id]; l != nil {
+				l.lease(began)
 			}
-			d.connect(d.w.between(pauseFirst, pauseLast))
 		}
 	})
-	d.w.after(welcomeWithin, d.guard(func() {
-		if !welcomed {
-			s.close(s.agentEnd)
+}
+
+// lacksLease reports whether a task with fencing must not start.
+func (d *daemon) lacksLease(t model.Task) bool {
+	began, has := d.leases[t.ID]
+	return t.Spec.NodeLoss.FenceAfter > 0 && (!has || d.w.now-began >= t.Spec.NodeLoss.FenceAfter)
+}
+
+// sharedFolders is the session.BindWatcher of a node. All nodes have the sources of bind mounts on one share.
+type sharedFolders struct{ d *daemon }
+
+func (f sharedFolders) Watch(paths map[string]bool, _ []string, _ bool) {
+	f.d.post("watches folders", func() {
+		for _, r := range f.Refresh(paths) {
+			f.d.tell(func(s *session.Session) { s.Bind(r) })
 		}
-	}))
-	epoch := d.epoch
-	hello := state.OpenSession{
-		Node: d.id, Description: d.description(), HasVolumes: d.reports.HasVolumes(), Former: d.former,
-	}
-	s.ask(m.guard(func() {
-		m.manager.open(s, hello, epoch, func(epoch uint64) {
-			d.guard(func() {
-				if d.stream != s {
-					return
-				}
-				welcomed = true
-				d.welcome(epoch)
-			})()
-		})
-	}))
-}
-
-// welcome starts a session that a manager has accepted.
-func (d *daemon) welcome(epoch uint64) {
-	d.epoch, d.told, d.asked, d.sessions, d.welcomed = epoch, 0, false, d.w.now, true
-	d.fold, d.confirms = session.Fold{}, false
-	d.outbox.NewStream()
-	d.reports.NewStream()
-	if d.switchReport.Revision != 0 {
-		d.sendSwitchReport()
-	}
-	d.flush()
-	d.changed()
-}
-
-func (d *daemon) complete(s *stream, set model.AssignmentSet) {
-	if d.stream != s {
-		return
-	}
-	d.asked = false
-	d.fold.Complete(set)
-	d.publish()
-}
-
-func (d *daemon) delta(s *stream, delta wire.Delta) {
-	if d.stream != s {
-		return
-	}
-	d.w.figures.told(d, delta)
-	if !d.fold.Delta(delta) {
-		if !d.asked {
-			d.asked = true
-			d.send(func(m *manager, ss *served) { m.sendComplete(ss) })
-		}
-		return
-	}
-	d.publish()
-}
-
-// publish replaces the current set with the stream's, unless that is older.
-func (d *daemon) publish() {
-	set, _ := d.fold.Set()
-	if d.have && session.Older(set, d.assigned) {
-		return
-	}
-	d.assigned, d.set, d.have, d.live, d.confirmed = set, set, true, true, 0
-	d.outbox.Forget(func(id model.TaskID) bool { _, ok := set.Tasks[id]; return !ok })
-	d.disk, d.frozen, d.saved = set, set, true
-	d.changed()
-}
-
-// send runs do on the session's manager after the network's delay.
-func (d *daemon) send(do func(m *manager, ss *served)) {
-	s := d.stream
-	if s == nil {
-		return
-	}
-	m := s.manager
-	s.ask(m.guard(func() {
-		if ss := m.manager.sessions[d.id]; ss != nil && ss.stream == s {
-			do(m.manager, ss)
-		}
-	}))
-}
-
-func (d *daemon) report(task model.TaskID, st model.TaskStatus) {
-	d.outbox.Put(session.Update{Task: task, Status: st})
-	d.flush()
-}
-
-func (d *daemon) flush() {
-	if !d.welcomed {
-		return
-	}
-	d.reports.Send(func(reports []model.VolumeReport, complete bool) {
-		d.send(func(m *manager, ss *served) { m.reportVolumes(ss, reports, complete) })
 	})
-	if updates := d.outbox.Next(); updates != nil {
-		d.send(func(m *manager, ss *served) { m.report(ss, updates) })
-	}
 }
 
-func (d *daemon) committed(s *stream, count uint64) {
-	if d.stream == s {
-		d.outbox.Committed(count)
+func (sharedFolders) Refresh(paths map[string]bool) (reports []model.BindReport) {
+	for _, path := range sorted(paths) {
+		reports = append(reports, model.BindReport{Path: path, State: model.BindFilled, Remote: true})
 	}
+	return reports
 }
 
-// acknowledge reports to the managers which revision has been applied.
-func (d *daemon) acknowledge(revision uint64) {
-	if d.welcomed && revision > d.told && d.live {
-		d.told = revision
-		d.send(func(m *manager, ss *served) { m.applied(ss, revision) })
+func (sharedFolders) Find(req *pb.FindPathsRequest) *pb.NodePaths {
+	found := &pb.NodePaths{}
+	for range req.GetPaths() {
+		found.States = append(found.States, pb.PathState_PATH_STATE_PRESENT)
+		found.Details = append(found.Details, &pb.PathDetails{Remote: true})
 	}
+	return found
 }

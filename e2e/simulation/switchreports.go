@@ -3,7 +3,7 @@ package simulation
 import (
 	"time"
 
-	"github.com/swarmnet/swarmnet/manager/state"
+	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/model"
 )
 
@@ -31,17 +31,6 @@ func (d *daemon) reportSwitch() {
 	}
 	if !report.Equal(d.switchReport) {
 		d.switchReport = report
-		d.sendSwitchReport()
+		d.tell(func(s *session.Session) { s.Switch(report) })
 	}
-}
-
-func (d *daemon) sendSwitchReport() {
-	if !d.welcomed {
-		return
-	}
-	report := d.switchReport
-	d.send(func(m *manager, ss *served) {
-		ss.pending = append(ss.pending, state.ReportPorts{Node: ss.feed.Node, Epoch: ss.feed.Epoch, Switch: report})
-		m.commitReports(ss)
-	})
 }

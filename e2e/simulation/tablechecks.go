@@ -3,6 +3,7 @@ package simulation
 import (
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/agent/executor"
@@ -29,7 +30,7 @@ func (d *daemon) checkPlan() {
 	if d.set.TablesRevision == 0 {
 		return
 	}
-	if !d.w.faults {
+	if len(d.w.faults) == 0 {
 		d.w.fail("%s plans from the gossip tables, and nothing has failed", d.name)
 	}
 	if d.set.Revision != d.assigned.Revision || !sameMap(d.set.Tasks, d.assigned.Tasks) {
@@ -88,32 +89,54 @@ func (d *daemon) checkAddressesAreUnique() {
 	}
 }
 
-// awaitRepairOfTables gives the gossip up to two more repairs while the nodes have heard of different tables. With many
-// lost packets, a node may miss a batch, each of its pulls, and the first repairs.
-func (w *World) awaitRepairOfTables() {
-	for range 2 {
-		revisions := map[uint64]bool{}
-		for _, n := range w.nodes {
-			var reader tables.Reader
-			revisions[reader.Newest(n.daemon.gossip.speaker, n.daemon.set).Revision] = true
-		}
-		if len(revisions) == 1 {
-			return
-		}
-		w.run(repairPeriod)
-	}
+// tableChecks says when the tables at rest are judged.
+type tableChecks struct {
+	checked time.Duration // the last time
 }
 
-// checkTablesAtRest checks all nodes, with or without a session, if the managers' state has not changed for a while.
+// restsFor is the time without a change of links and daemons after which the gossip has recovered from it.
+const restsFor = 12 * time.Second
+
+// isAtRest reports whether the managers' state is not changing, and the gossip has long been able to reach all nodes.
+func (w *World) isAtRest() bool {
+	if w.now-w.relinked < restsFor || w.now-max(w.changedAt, w.ended) < nameDelay || w.leader() == nil {
+		return false
+	}
+	reached := []*node{w.leader()}
+	for i := 0; i < len(reached); i++ {
+		reached = append(reached, filter(w.nodes, func(n *node) bool { return w.talks(reached[i], n) && !slices.Contains(reached, n) })...)
+	}
+	isNew := func(n *node) bool {
+		return n.daemon.reading == nil || len(n.inState().Ingress) == 0 && n.daemon.peer == nil
+	}
+	return len(reached) == len(w.nodes) && !slices.ContainsFunc(w.nodes, isNew)
+}
+
+// awaitsRepair reports whether the nodes have heard of different tables, and the gossip has had fewer than three repairs.
+// With many lost packets, a node may miss a batch, each of its pulls, and the first repairs.
+func (w *World) awaitsRepair() bool {
+	revisions := map[uint64]bool{}
+	for _, n := range w.nodes {
+		var reader tables.Reader
+		revisions[reader.Newest(n.daemon.gossip.speaker, n.daemon.set).Revision] = true
+	}
+	return len(revisions) > 1 && w.now-w.changedAt < nameDelay+3*repairPeriod
+}
+
+// checkTablesAtRest checks all nodes, with or without a session, once for each state that lasts.
 func (w *World) checkTablesAtRest() {
-	if w.now-w.group.log[len(w.group.log)-1].at < nameDelay {
+	if w.tableChecks.checked > max(w.changedAt, w.relinked) || !w.isAtRest() || w.awaitsRepair() {
 		return
 	}
-	truth := dispatcher.Assignments(w.group.truth(), "")
+	if slices.ContainsFunc(w.nodes, func(n *node) bool { return n.daemon.planning || n.daemon.applying }) {
+		return
+	}
+	w.tableChecks.checked = w.now
+	truth := dispatcher.Assignments(w.truth(), "")
 	for _, n := range w.nodes {
 		d := n.daemon
 		if d.planned.Cluster.Epoch != truth.Cluster.Epoch { // after a restore, only a session helps
-			if cluster, _ := w.group.truth().Cluster(); d.planned.TablesRevision >= cluster.Recovery.Revision {
+			if d.planned.TablesRevision > w.reached[d.planned.Cluster.Epoch] {
 				w.fail("%s follows the tables of another epoch", d.name)
 			}
 			continue
@@ -275,15 +298,6 @@ func (d *daemon) checkFilter(truth model.AssignmentSet, t desired.Task) {
 	for _, peer := range t.Filter.Peers {
 		if l := d.receiver(peer.Addr); l != nil && !allowed.Names(model.ServiceSource(l.task.ServiceName)) {
 			d.w.fail("%s on %s accepts %s", t.Name(), d.name, l.task.Name())
-		}
-	}
-}
-
-// checkSetsAreTheManagers checks that no node follows the tables any more.
-func (w *World) checkSetsAreTheManagers() {
-	for _, n := range w.nodes {
-		if n.daemon.planned.TablesRevision != 0 || !n.has(w.group.truth()) {
-			w.fail("after the heal, the set of %s is not the managers'", n.name)
 		}
 	}
 }

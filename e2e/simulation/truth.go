@@ -3,8 +3,6 @@ package simulation
 import (
 	"fmt"
 	"reflect"
-	"slices"
-	"time"
 
 	"github.com/swarmnet/swarmnet/agent/desired"
 	"github.com/swarmnet/swarmnet/ingress"
@@ -17,13 +15,18 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// follows returns the state that a node must have applied for a given state of the managers.
-func (n *node) follows(s *state.State) (kernel, *records.Records) {
+// expected returns the state that a node must have applied for a given state of the managers.
+func (n *node) expected(s *state.State) (kernel, *records.Records) {
 	set := dispatcher.Assignments(s, n.id)
-	view := gossip.View{Nodes: map[model.NodeID]gossip.Liveness{}}
-	for _, o := range n.w.nodes {
-		if o.daemon != nil {
-			view.Nodes[o.id] = gossip.Alive
+	view := gossip.View{Nodes: map[model.NodeID]gossip.Liveness{}, Endpoints: map[model.EndpointID]gossip.EndpointRow{}}
+	for _, o := range filter(n.w.nodes, func(o *node) bool { return o.daemon != nil }) {
+		view.Nodes[o.id] = gossip.Alive
+		for _, r := range o.daemon.runners {
+			for id, state := range r.rows {
+				if state == gossip.EndpointUnhealthy { // the managers' state does not say so
+					view.Endpoints[id] = gossip.EndpointRow{Network: r.nets[id], Owner: o.id, State: state}
+				}
+			}
 		}
 	}
 	return computed(set, view)
@@ -47,7 +50,7 @@ func (n *node) differs(s *state.State) string {
 	if n.daemon == nil || n.daemon.reading == nil {
 		return "its daemon does not run"
 	}
-	want, names := n.follows(s)
+	want, names := n.expected(s)
 	has, hasNames := n.kernel, n.daemon.names
 	if !n.watched() {
 		has, hasNames = computed(n.daemon.reading.Set, n.daemon.reading.View)
@@ -80,78 +83,22 @@ func difference(got, want string) string {
 	return fmt.Sprintf("…%s… instead of …%s…", cut(got), cut(want))
 }
 
-// follow advances the time until every node has applied the managers' state of a recent moment. Updates of services may
-// go on meanwhile. It reports the nodes that have not done so after healWithin as failures.
-func (w *World) follow() {
-	left := slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return !n.on })
-	for end := w.now + healWithin; w.now < end && len(left) > 0; {
-		w.run(lookEvery)
-		left = slices.DeleteFunc(left, (*node).agrees)
-	}
-	for _, n := range left {
-		w.fail("for %v %s has not been as the managers say: %s", healWithin, n.name, n.differs(w.group.truth()))
-	}
-}
-
-// agrees reports whether a node has received and applied a recent state of the managers.
-func (n *node) agrees() bool {
-	for i := len(n.w.group.log) - 1; i >= 0 && n.daemon != nil; i-- {
-		agreed := n.w.group.log[i]
-		if n.has(agreed.s) && n.differs(agreed.s) == "" {
-			return true
-		}
-		if agreed.at < n.w.now-behind {
-			return false
-		}
-	}
-	return false
-}
-
 // has reports whether the node's daemon has the assignments of a state.
 func (n *node) has(s *state.State) bool {
-	_, changed := wire.DeltaOf(n.daemon.planned, dispatcher.Assignments(s, n.id))
+	sent := must(wire.AssignmentSetFromProto(wire.AssignmentSetToProto(dispatcher.Assignments(s, n.id))))
+	_, changed := wire.DeltaOf(n.daemon.planned, sent)
 	return !changed
 }
 
-// Behind returns the names of the nodes that have not received a recent state of the managers.
-func (w *World) Behind() (out []string) {
+// checkNodes checks that all nodes have received and applied the managers' state.
+func (w *World) checkNodes() error {
 	for _, n := range w.nodes {
-		if !n.on {
-			continue
+		if why := n.differs(w.truth()); why != "" {
+			return fmt.Errorf("%s is not as the managers say: %s", n.name, why)
 		}
-		knows := false
-		for i := len(w.group.log) - 1; i >= 0 && n.daemon != nil && !knows; i-- {
-			knows = n.has(w.group.log[i].s)
-			if w.group.log[i].at < w.now-behind {
-				break
-			}
-		}
-		if !knows {
-			out = append(out, n.name)
+		if !n.has(w.truth()) {
+			return fmt.Errorf("%s has other assignments than the managers", n.name)
 		}
 	}
-	return out
-}
-
-// Differing returns the nodes whose applied state differs from the managers' newest state, with the differences.
-func (w *World) Differing() (out []string) {
-	for _, n := range w.nodes {
-		if n.on {
-			if why := n.differs(w.group.truth()); why != "" {
-				out = append(out, n.name+": "+why)
-			}
-		}
-	}
-	return out
-}
-
-// rest advances the time until the managers' state has not changed for a while. Every node must follow the changes
-// until then.
-func (w *World) rest() {
-	for end := w.now + 30*time.Second; w.now-w.group.log[len(w.group.log)-1].at < time.Second; w.follow() {
-		if w.now > end {
-			w.fail("the managers do not come to rest")
-			return
-		}
-	}
+	return nil
 }

@@ -19,8 +19,8 @@ var (
 )
 
 // advice returns the messages of `service ps` that name a command.
-func (s *schedule) advice() (messages []string) {
-	truth := s.group.truth()
+func (d *driver) advice() (messages []string) {
+	truth := d.truth()
 	for v := range truth.Services() {
 		for _, p := range orchestrator.StatusIn(truth, v).Problems {
 			if !v.Removing && advisedCommand.MatchString(p.Reason) {
@@ -32,92 +32,97 @@ func (s *schedule) advice() (messages []string) {
 }
 
 // followAdvice runs one of the commands that a waiting slot advises. It reports whether there is one.
-func (s *schedule) followAdvice() bool {
-	before := s.advice()
-	s.run(time.Second) // the message of a moment may be outdated at once
-	isNew := func(m string) bool { return !slices.Contains(before, m) }
-	lasting := slices.DeleteFunc(s.advice(), isNew)
-	if len(lasting) == 0 || s.group.leader == nil || s.group.planning {
+func (d *driver) followAdvice() bool {
+	before := d.advice()
+	if len(before) == 0 {
 		return false
 	}
-	message := lasting[s.rnd.IntN(len(lasting))]
-	commands := advisedCommand.FindAllStringSubmatch(message, -1)
-	command := commands[s.rnd.IntN(len(commands))][1]
-	if s.model == nil { // those schedules expect a slot to stay on its node until it is released
-		command = commands[len(commands)-1][1]
+	d.run(time.Second) // the message of a moment may be outdated at once
+	isNew := func(m string) bool { return !slices.Contains(before, m) }
+	lasting := slices.DeleteFunc(d.advice(), isNew)
+	if len(lasting) == 0 || d.leader() == nil {
+		return false
 	}
-	s.note("%s, as advised in: %s", command, message)
-	s.runUntilAccepted(command, message)
+	message := lasting[pick(d, "message", 0, 1, 2, 3, 4, 5)%len(lasting)]
+	options := filter(strings.Split(message, "; "), advisedCommand.MatchString)
+	var commands []string
+	for _, found := range advisedCommand.FindAllStringSubmatch(options[pick(d, "option", 0, 1)%len(options)], -1) {
+		commands = append(commands, found[1])
+	}
+	if !strings.Contains(message, "` and then `") { // they are alternatives
+		commands = commands[:1]
+	}
+	d.data.hasInterventions = true
+	d.note("  %s, as advised in: %s", commands, message)
+	d.runUntilAccepted(commands, message)
 	return true
 }
 
-// runUntilAccepted runs an advised command. If the refusal may pass, the user tries again for as long as the advice
-// stands. No new fault begins meanwhile, so the cluster becomes calm, and then the command must succeed.
-func (s *schedule) runUntilAccepted(command, advice string) {
-	const pause, calmAfter = 2 * time.Second, 3 * time.Minute // all outages have ended by then
-	for waited := time.Duration(0); slices.Contains(s.advice(), advice); waited += pause {
-		if s.group.leader != nil && !s.group.planning {
-			outdated := s.group.readinessChanged()
-			err := s.runOrCancel(command, advice)
+// runUntilAccepted runs advised commands. In a cluster without recent faults, they must succeed. Only if the refusal says
+// that it will pass, the user tries again for as long as the advice stands.
+func (d *driver) runUntilAccepted(commands []string, advice string) {
+	const pause, patience = 2 * time.Second, time.Minute
+	for waited := time.Duration(0); slices.Contains(d.advice(), advice); waited += pause {
+		wasCalm := d.calmFor() > healWithin
+		var err error
+		for err == nil && len(commands) > 0 {
+			err = d.runOrCancel(commands[0], advice)
 			if err == nil {
-				return
+				commands = commands[1:]
 			}
-			s.note("  it is refused: %v", err)
-			mayPass := outdated || passingRefusal.MatchString(err.Error())
-			if !mayPass || waited >= calmAfter {
-				s.fail("%s is refused after %v: %v", command, waited, err)
-				return
-			}
-		} else if waited >= 2*calmAfter {
-			s.fail("the managers are not ready for %s after %v", command, waited)
+		}
+		if err == nil || !wasCalm {
 			return
 		}
-		s.run(pause)
+		d.run(pause)
+		mayPass := passingRefusal.MatchString(err.Error()) && waited < patience
+		if !mayPass && slices.Contains(d.advice(), advice) {
+			d.abort("%s is refused after %v: %v", commands[0], waited, err)
+		}
 	}
-	s.note("  the advice is withdrawn")
 }
 
 // runOrCancel runs a command. If that cannot resume a move, whose obstacle may last, it takes the advice to cancel it.
-func (s *schedule) runOrCancel(command, advice string) error {
-	err := s.runAdvised(command)
+func (d *driver) runOrCancel(command, advice string) error {
+	err := d.runAdvised(command)
+	// After a restore, a service that the backup lacks may have left newer data on another node.
+	words := strings.Fields(command)
+	startsEmpty := err == nil && words[1] == "forget" && strings.Contains(advice, command+"` lets it start empty")
+	if startsEmpty && d.model.wasRestored && d.model.usedByService(words[2]) {
+		d.model.release(words[2], "")
+	}
 	if err != nil && strings.Contains(advice, "cancel it with") {
 		commands := advisedCommand.FindAllStringSubmatch(advice, -1)
-		return s.runAdvised(commands[len(commands)-1][1])
+		return d.runAdvised(commands[len(commands)-1][1])
 	}
 	return err
 }
 
-// readinessChanged reports whether a node has come or gone since the plan that has written the advice.
-func (g *group) readinessChanged() bool {
-	for now := range g.truth().Nodes() {
-		if then, _ := g.plannedFrom.Node(now.ID); then.Status.State != now.Status.State {
-			return true
-		}
-	}
-	return false
-}
-
-func (s *schedule) runAdvised(command string) error {
-	api, ctx := s.api()
+func (d *driver) runAdvised(command string) error {
 	if words := advisedRelease.FindStringSubmatch(command); words != nil {
-		answer, err := api.ReleaseSlot(ctx, &pb.ReleaseSlotRequest{
+		answer, err := d.api.ReleaseSlot(d.ctx, &pb.ReleaseSlotRequest{
 			Stop: words[1] != "", Node: words[2], Service: words[3], Slot: uint32(words[4][0] - '0'),
 		})
-		s.succeeds(answer, nil)
-		delete(s.data.homes, words[3]+"."+words[4])
+		d.succeeds(answer, nil)
+		if err == nil {
+			d.data.release(words[3] + "." + words[4])
+		}
 		return err
 	}
 	words := strings.Fields(command)
-	named, _ := s.group.truth().FindNode(words[len(words)-1])
-	if n := s.byID[named.ID]; n == nil || n.id != named.ID { // its host is just joining again
+	named, _ := d.truth().FindNode(words[len(words)-1])
+	if n := d.byID[named.ID]; n == nil || n.id != named.ID { // its host is just joining again
 		return nil
 	}
 	switch words[1] {
 	case "move":
-		return s.move(words[2], s.byID[named.ID], false)
+		if !isShared(words[2]) {
+			d.data.forgetHomes(words[2])
+		}
+		return d.move(words[2], d.byID[named.ID], false)
 	case "forget":
-		_, err := api.ForgetVolume(ctx, &pb.ForgetVolumeRequest{Name: words[2], Node: words[3]})
-		s.forgotten(s.byID[named.ID], words[2])
+		_, err := d.api.ForgetVolume(d.ctx, &pb.ForgetVolumeRequest{Name: words[2], Node: words[3]})
+		d.forgotten(d.byID[named.ID], words[2])
 		return err
 	}
 	return errors.New("the simulation has no such command")

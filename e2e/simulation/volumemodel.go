@@ -17,8 +17,13 @@ type volumeModel struct {
 	count     write
 	byName    map[string]*expectation
 	removedAt map[model.ServiceID]uint64 // revisions
+	reserved  *node                      // for the new volumes of the last stack
 	// wasRestored is set after a restore, which may bring a slot back as it was before its first start.
 	wasRestored bool
+}
+
+func newVolumeModel(w *World) volumeModel {
+	return volumeModel{w: w, byName: map[string]*expectation{}, removedAt: map[model.ServiceID]uint64{}}
 }
 
 // write identifies the contents of a directory.
@@ -107,15 +112,20 @@ func (m *volumeModel) hears(lines []string) {
 			m.of(words[1]).several = true
 		}
 		if words := saysLeft.FindStringSubmatch(line); words != nil {
-			e := m.of(words[1])
-			if e.releases == 0 {
-				e.released = nil
-			}
-			e.releases++
-			e.releasedSlot = releasedSlot
-			e.released = append(e.released, m.sharing(words[1])...)
+			m.release(words[1], releasedSlot)
 		}
 	}
+}
+
+// release records that the user knows of one start without a volume's data.
+func (m *volumeModel) release(name, slot string) {
+	e := m.of(name)
+	if e.releases == 0 {
+		e.released = nil
+	}
+	e.releases++
+	e.releasedSlot = slot
+	e.released = append(e.released, m.sharing(name)...)
 }
 
 // separates records that the user knows of separate volumes of a name.
@@ -133,7 +143,7 @@ func (m *volumeModel) deleted(n *node, name string) {
 // pruned is deleted for a command that must spare the data of existing services.
 func (m *volumeModel) pruned(n *node, name string) {
 	e := m.of(name)
-	for v := range m.w.group.truth().Services() {
+	for v := range m.w.truth().Services() {
 		d := e.seen[modelSlot{v.ID, 1}]
 		uses := !v.Removing && slices.Contains(e.datasets, d) && d.on == n
 		if uses && !d.split && e.releases == 0 && !m.failsOver(name) {
@@ -198,7 +208,7 @@ func (m *volumeModel) usedByService(name string) bool {
 // wanted reports whether users expect a task to run. Its node may not have heard of their last command yet, such as
 // the restore of a backup in which the task has no node.
 func (m *volumeModel) wanted(t model.Task) bool {
-	now, exists := m.w.group.truth().Task(t.ID)
+	now, exists := m.w.truth().Task(t.ID)
 	return t.Standalone() || (exists && now.Wanted() && now.Node == t.Node)
 }
 
@@ -206,7 +216,7 @@ func (m *volumeModel) wanted(t model.Task) bool {
 func sharesName(t model.Task, name string) bool { return t.Slot <= 1 || name[len(name)-1] == '2' }
 
 func (m *volumeModel) starts(l *workload) {
-	truth := m.w.group.truth()
+	truth := m.w.truth()
 	v, _ := truth.Service(l.task.Service)
 	if v.Spec.Mode.IsJob() {
 		m.w.after(2*time.Second, func() { l.end(0) })
@@ -315,7 +325,7 @@ func (m *volumeModel) restored() {
 // sharing returns the services that mount a volume, or another one of such a service.
 func (m *volumeModel) sharing(name string) (specs []model.ServiceSpec) {
 	for names, i := []string{name}, 0; i < len(names); i++ {
-		for _, v := range withNetworkGroups(m.w.group.truth().Shared(), nameInSpecs(names[i])) {
+		for _, v := range withNetworkGroups(m.w.truth().Shared(), nameInSpecs(names[i])) {
 			specs = append(specs, v.Spec)
 			for _, u := range v.Spec.Task.LocalVolumes() {
 				if !slices.Contains(names, u.Name) {
@@ -341,7 +351,7 @@ func allows(t model.TaskSpec, n *node) bool {
 
 // mayHaveOwn reports whether a task is a replica, or cannot run where the data is.
 func (m *volumeModel) mayHaveOwn(t model.Task, others []*dataset) bool {
-	v, _ := m.w.group.truth().Service(t.Service)
+	v, _ := m.w.truth().Service(t.Service)
 	reaches := slices.ContainsFunc(others, func(d *dataset) bool { return d.on != nowhere && allows(t.Spec, d.on) })
 	return v.Spec.Replicas > 1 || (t.Spec.Placement.Constraints != nil && !reaches)
 }
@@ -351,9 +361,9 @@ func (m *volumeModel) failsOver(name string) bool {
 	return name == cacheVolume || strings.HasPrefix(name, sparePrefix)
 }
 
-// writes returns the new contents of a volume. A nil model only makes it non-empty.
+// writes returns the new contents of a volume. Those of other services only become non-empty.
 func (m *volumeModel) writes(t model.Task, n *node, name string) write {
-	if m == nil {
+	if topicOf(t.Spec) != sharing {
 		return 1
 	}
 	m.count++
@@ -378,7 +388,7 @@ func (m *volumeModel) allRead() {
 	}
 	for _, n := range m.w.nodes {
 		for _, id := range sorted(n.loads) {
-			if l := n.loads[id]; l.there() {
+			if l := n.loads[id]; l.there() && topicOf(l.task.Spec) == sharing {
 				m.readsAll(l.task, n)
 			}
 		}

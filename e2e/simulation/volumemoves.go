@@ -11,54 +11,61 @@ import (
 	"github.com/swarmnet/swarmnet/model"
 )
 
+func (d *driver) moveVolume() {
+	_ = d.move(d.someVolume()+pick(d, "slot", "", "", "1"), d.pickNode(), true) // many are refused
+}
+
 // move does the steps of `volume move`, and returns the managers' refusal. If faulty is set, it may fail after any
 // step, or its manager may vanish.
-func (s *schedule) move(name string, to *node, faulty bool) error {
-	truth := s.group.truth()
+func (d *driver) move(name string, to *node, faulty bool) error {
+	truth := d.truth()
 	target, _ := truth.Node(to.id)
 	begin, err := scheduler.PlanMove(truth, name, target, false, to.clock())
-	from := s.byID[begin.From]
+	from := d.byID[begin.From]
 	if source, _ := truth.Volume(name, to.id); err == nil && source.MovesTo != "" {
-		s.commits(state.EndMove{From: to.id, Generation: source.Move})
+		d.commits(state.EndMove{From: to.id, Generation: source.Move})
 	}
-	if err != nil || begin.From == begin.To || !s.connected(from) || !s.connected(to) || !s.commits(begin) {
+	if err != nil || begin.From == begin.To || !d.connected(from) || !d.connected(to) || !d.commits(begin) {
 		return err
 	}
-	s.note("move %s from %s to %s", begin.Volumes, from.name, to.name)
-	s.run(s.between(4*time.Second, 12*time.Second))
-	lucky := func() bool { return !faulty || s.rnd.IntN(6) != 0 }
-	goesOn := func() bool { return s.connected(from) && s.connected(to) && lucky() }
-	copied := s.group.truth().TasksOnVolumes(from.id, begin.Volumes) == nil
+	d.data.hasInterventions = true
+	d.note("  move %s from %s to %s", begin.Volumes, from.name, to.name)
+	d.run(d.between(4*time.Second, 12*time.Second))
+	lucky := func() bool { return !faulty || !d.flag("fails", 6) }
+	goesOn := func() bool { return d.connected(from) && d.connected(to) && lucky() }
+	copied := d.truth().TasksOnVolumes(from.id, begin.Volumes) == nil
 	for _, name := range begin.Volumes {
 		source, exists := from.volumes.dirs[name]
 		copied = copied && exists && goesOn() && !from.mounts(name) && !to.mounts(name)
 		if copied {
-			s.note("%s is copied", name)
-			s.install(to, name, source.content, true)
+			d.note("  %s is copied", name)
+			d.install(to, name, source.content, true)
 		}
 	}
 	end := state.EndMove{From: begin.From, Generation: begin.Generation, Arrived: copied && goesOn()}
-	if lucky() && s.commits(end) && end.Arrived {
-		s.note("%s has arrived", begin.Volumes)
+	if lucky() && d.commits(end) && end.Arrived {
+		d.note("  %s has arrived", begin.Volumes)
 		for _, name := range begin.Volumes {
-			s.model.moved(name, from, to)
-			generation := dispatcher.NeedsOf(s.group.truth(), to.id, begin.Volumes).GetGenerations()[name]
-			to.daemon.uses.Change(name, func(u *inventory.Use) { u.Generation = generation })
+			d.model.moved(name, from, to)
+			generation := dispatcher.NeedsOf(d.truth(), to.id, begin.Volumes).GetGenerations()[name]
+			if to.daemon != nil {
+				to.daemon.uses.Change(name, func(u *inventory.Use) { u.Generation = generation })
+				to.daemon.stepVolumes()
+			}
 		}
-		to.daemon.stepVolumes()
 	}
 	return nil
 }
 
 // install is the end of an import.
-func (s *schedule) install(n *node, name string, content write, byMove bool) {
+func (d *driver) install(n *node, name string, content write, byMove bool) {
 	n.volumes.create(name, content, n.clock())
 	n.daemon.uses.Change(name, func(u *inventory.Use) {
 		u.Replaced = true
 		u.Moved = byMove
 	})
 	n.daemon.stepVolumes()
-	s.run(s.between(0, time.Second/10))
+	d.run(d.between(0, time.Second/10))
 }
 
 // mounts reports whether a task of a node with a daemon uses a volume, or is about to.
@@ -78,19 +85,15 @@ func (n *node) mounts(name string) bool {
 }
 
 // commits reports whether the managers have taken a command.
-func (s *schedule) commits(c state.Command) bool {
-	if s.group.leader == nil {
-		return false
-	}
-	defer s.group.catchUp()
-	return s.group.commit([]state.Command{c})[0].Err == nil
+func (d *driver) commits(c state.Command) bool {
+	return d.leader() != nil && d.propose(c)
 }
 
 // cancelMoves ends the moves whose managers have vanished.
-func (s *schedule) cancelMoves() {
-	for c := range s.group.truth().Shared().Volumes() {
+func (d *driver) cancelMoves() {
+	for c := range d.truth().Shared().Volumes() {
 		if c.MovesTo != "" {
-			s.group.commit([]state.Command{state.EndMove{From: c.Node, Generation: c.Move}})
+			d.propose(state.EndMove{From: c.Node, Generation: c.Move})
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/swarmnet/swarmnet/agent/session"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 	"github.com/swarmnet/swarmnet/model"
 )
@@ -24,6 +25,10 @@ type volumes struct {
 	unmounted map[string]directory
 	changes   int64
 	ledger    inventory.Ledger
+}
+
+func newVolumes() volumes {
+	return volumes{dirs: map[string]directory{}, unmounted: map[string]directory{}}
 }
 
 func (v *volumes) Names() ([]string, error)     { return sorted(v.dirs), nil }
@@ -75,12 +80,8 @@ func (n *node) lacksData(t model.TaskSpec) bool {
 
 // openVolumes does what an agent does at its start.
 func (d *daemon) openVolumes() {
-	if d.volumes.unmounted == nil {
-		d.volumes.unmounted = map[string]directory{}
-	}
 	d.volumes.changes++ // a new daemon reads the list
-	d.former = d.volumes.ledger.Join("simulated", inventory.Identity{Node: d.id, Machine: d.description().Machine()})
-	d.reports.Put(d.volumes.ledger.Reports())
+	d.session.Volumes(d.volumes.ledger.Reports())
 	d.followVolumes(d.set.Tasks)
 	d.stepVolumes()
 	d.periodic(checkVolumesEvery, d.stepVolumes)
@@ -95,24 +96,7 @@ func (d *daemon) followVolumes(tasks map[model.TaskID]model.Task) {
 
 func (d *daemon) stepVolumes() {
 	reports, _ := d.volumes.ledger.Step(&d.volumes, d.uses.Take(), d.clock())
-	d.reports.Put(reports)
-	d.flush()
-}
-
-// reportVolumes handles a message about volumes.
-func (m *manager) reportVolumes(ss *served, reports []model.VolumeReport, complete bool) {
-	ss.volumes.Node, ss.volumes.Epoch = ss.feed.Node, ss.feed.Epoch
-	ss.pending = append(ss.pending, ss.volumes.Take(m.view, reports, complete)...)
-	m.commitReports(ss)
-	m.sendVolumeRecords(ss)
-}
-
-func (m *manager) sendVolumeRecords(ss *served) {
-	a := ss.stream.agent
-	for _, c := range ss.volumes.Records(m.view) {
-		ss.stream.tell(a.guard(func() {
-			a.daemon.uses.Change(c.Name, func(u *inventory.Use) { u.Record = c })
-			a.daemon.stepVolumes()
-		}))
+	if len(reports) > 0 {
+		d.tell(func(s *session.Session) { s.Volumes(reports) })
 	}
 }

@@ -3,7 +3,6 @@ package main
 // gossipBugs are bugs in the gossip tables.
 func gossipBugs() []Bug {
 	const dir, tables = "overlay/gossip", "overlay/gossip/tables"
-	followsTables := Test{"e2e/simulation", "TestNodesFollowTheGossipTables/first"}
 	return []Bug{{
 		Name: "gossip-forget-withdrawal", File: dir + "/local.go",
 		Old:  "			if ch.Deleted {\n				delete(rows, ch.Key)\n			} else {\n				rows[ch.Key] = ch.Value\n			}\n",
@@ -143,24 +142,24 @@ func gossipBugs() []Bug {
 		Name: "tables-drop-a-hidden-task", File: tables + "/givenup.go",
 		Old:  "		if mayBeHidden && mayAdmitTooMuch(ep, clients[ep.Network], last, tables) {\n",
 		New:  "		if mayBeHidden && len(clients) >= 0 {\n",
-		Test: followsTables,
+		Test: newSeeds,
 		Why:  "Workers that have lost only their sessions no longer reach a service with a policy.",
 	}, {
 		Name: "tables-keep-an-old-policy", File: tables + "/givenup.go",
 		Old:  "	if specRevision(v) > applied {\n",
 		New:  "	if false {\n",
-		Test: followsTables,
+		Test: newSeeds,
 		Why:  "A client that was forbidden still reaches a task whose node has not applied that.",
 	}, {
 		Name: "tables-prefer-successors", File: tables + "/preferred.go",
 		Old:  "		byPorts := eligible && mayNeedOldTask[ep.Service]\n",
 		New:  "		byPorts := false && mayNeedOldTask[ep.Service]\n",
-		Test: followsTables,
+		Test: newSeeds,
 		Why:  "A published port leads to a successor that cannot reach the hidden task behind it.",
 	}, {
 		Name: "tables-forget-given-up-clients", File: tables + "/preferred.go",
 		Old:  "			hasGivenUpClient[ep.Network] = true\n",
-		Test: followsTables,
+		Test: newSeeds,
 		Why:  "A given-up task calls successors, which cannot reply to it.",
 	}}
 }

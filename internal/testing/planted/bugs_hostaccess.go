@@ -24,7 +24,7 @@ func hostAccessBugs() []Bug {
 		Name: "host-devices-divide-a-volume", File: "manager/volumeplacement/partners.go",
 		Old:  "nodes = vt.nodesMatching(vt.allNodes(), vt.Spec)",
 		New:  "nodes = vt.nodesSuiting(vt.allNodes(), vt.Task)",
-		Test: Test{"e2e/simulation", "TestDevicesAreSafe/first"},
+		Test: newSeeds,
 		Why:  "A reader gets an empty volume, because its writer's node has no GPU.",
 	}}
 }

@@ -30,7 +30,7 @@ func lanBugs() []Bug {
 		Name: "lan-successor-before-the-fence", File: "manager/orchestrator/lost.go",
 		Old:  "giveUp = s.hasFenceExpired(t, n.Status.Since)",
 		New:  "giveUp = s.hasFenceExpired(t, n.Status.Since) || !t.Spec.HasData()",
-		Test: Test{"e2e/simulation", "TestLANAddressesAreSafe/first"},
+		Test: newSeeds,
 		Why:  "Two tasks answer for one address while a node has lost the managers.",
 	}}
 }

@@ -11,7 +11,7 @@ func moveBugs() []Bug {
 		Name: "member-stops-beside-an-outage", File: "manager/orchestrator/budget.go",
 		Old:  "len(counted) < budget",
 		New:  "len(counted) <= budget",
-		Test: Test{"e2e/simulation", "TestPlannedWorkKeepsQuorums/first"},
+		Test: newSeeds,
 		Why:  "A drain after a bad release stops a second member.",
 	}, {
 		Name: "member-stops-after-its-pull", File: "manager/orchestrator/slot.go",

@@ -1,15 +1,35 @@
 package main
 
+// newSeeds stops at the first seed that fails. Any seeds must do, so SWARMNET_SEED may choose them.
+var newSeeds = Test{"e2e/simulation", "^TestSeeds$"}
+
 // simulationBugs are bugs in the interaction of parts that work correctly on their own. They appear when a cluster is
 // partitioned and healed.
 func simulationBugs() []Bug {
-	cutAndHeal := Test{"e2e/simulation", "TestCutAndHeal/first"}
-	data := Test{"e2e/simulation", "TestDataIsSafe/first"}
 	return []Bug{{
+		Name: "plan-stale-rollback", File: "manager/state/plan.go",
+		Old: "x.changes[earlierChanges:]); conflict != nil {",
+		New: "x.changes[earlierChanges:]); conflict != nil &&\n" +
+			"!slices.ContainsFunc(cmds, func(c Command) bool { _, ok := c.(RollbackService); return ok }) {",
+		Test: newSeeds,
+		Why:  "An automatic rollback undoes an update that is committed just before it.",
+	}, {
+		Name: "session-late-report", File: "manager/state/apply.go",
+		Old:  "	case x.s.IsSuperseded(b.Session):\n",
+		New:  "	case false:\n",
+		Test: Test{"e2e/simulation", "TestScripts/late-report"},
+		Why:  "A manager that was cut off replaces a node's report by an older one, which then stays.",
+	}, {
+		Name: "session-ack-of-another-epoch", File: "agent/session/stream.go",
+		Old:  "	if s.hasStreamSet && s.applied > *acknowledged {\n",
+		New:  "	if s.applied > *acknowledged {\n",
+		Test: Test{"e2e/simulation", "TestScripts/second-restore"},
+		Why:  "After a second restore, tasks are stopped while the balancers of other nodes still lead to them.",
+	}, {
 		Name: "data-two-writers", File: "agent/task/precedes.go",
 		Old:  "		return next.Spec.HasData()\n",
 		New:  "		return false\n",
-		Test: data,
+		Test: newSeeds,
 		Why:  "After a restore, a task starts on the volume of one that still stops.",
 	}, {
 		Name: "data-never-ready", File: "agent/task/report.go",
@@ -21,25 +41,25 @@ func simulationBugs() []Bug {
 		Name: "data-leaves-its-volume", File: "manager/scheduler/datanode.go",
 		Old:  "	case !p.finder.FailsOver(t):\n",
 		New:  "	case false:\n",
-		Test: data,
+		Test: newSeeds,
 		Why:  "A drain gives a database an empty volume.",
 	}, {
 		Name: "data-fenced-too-early", File: "manager/orchestrator/lost.go",
 		Old:  "			giveUp = s.hasFenceExpired(t, n.Status.Since)\n",
 		New:  "			giveUp = n.ID != \"\"\n",
-		Test: data,
+		Test: newSeeds,
 		Why:  "The successor of a fenced task starts while that still writes.",
 	}, {
 		Name: "data-clock-step-unnoticed", File: "internal/timing/logclock/logclock.go",
 		Old:  "step.Abs() > tolerance",
 		New:  "false",
-		Test: Test{"e2e/simulation", "TestHalfBrokenManagersAreSafe/first"},
+		Test: newSeeds,
 		Why:  "A step of the leader's clock ends the wait for a fenced task.",
 	}, {
 		Name: "data-given-up-for-nothing", File: "manager/orchestrator/lost.go",
 		Old:  "		giveUp := slotRemoved\n",
 		New:  "		giveUp := true\n",
-		Test: data,
+		Test: newSeeds,
 		Why:  "An outage ends a task that can only start again in the same place.",
 	}, {
 		Name: "cut-withdraw-what-ended", File: "agent/task/decide.go",
@@ -56,7 +76,7 @@ func simulationBugs() []Bug {
 		Name: "cut-stop-before-the-own-balancers-know", File: "agent/task/decide.go",
 		Old:  "		if !in.Workload.Stopping && !in.InBalancers && (",
 		New:  "		if !in.Workload.Stopping && (",
-		Test: cutAndHeal,
+		Test: newSeeds,
 		Why:  "A node that comes back stops the tasks that were given up meanwhile, and its own ports still lead to them.",
 	}, {
 		Name: "cut-stale-word-counts", File: "overlay/gossip/usable.go",
@@ -80,13 +100,13 @@ func simulationBugs() []Bug {
 		Name: "cut-acknowledge-at-once", File: "manager/dispatcher/feed.go",
 		Old:  "	if f.appliedRevision >= f.sentRevision {\n		upTo = max(f.appliedRevision, f.checkedRevision)\n	}\n",
 		New:  "	upTo = max(f.appliedRevision, f.checkedRevision)\n",
-		Test: cutAndHeal,
+		Test: newSeeds,
 		Why:  "What was sent to a node counts as applied there: tasks are stopped that it still leads to.",
 	}, {
 		Name: "cut-go-back-to-an-older-set", File: "agent/session/fold.go",
 		Old:  " && set.Revision < than.Revision\n",
 		New:  " && set.Revision > than.Revision\n",
-		Test: cutAndHeal,
+		Test: newSeeds,
 		Why:  "An agent takes old sets and passes over new ones.",
 	}}
 }

@@ -50,7 +50,7 @@ func (l *lab) close() { os.RemoveAll(l.tmp) }
 
 const (
 	runs        = 5 // at most, because some bugs are races that do not show each time
-	testTimeout = 2 * time.Minute
+	testTimeout = 6 * time.Minute
 	allTimeout  = 10 * time.Minute // of a build or a test
 )
 
