@@ -59,7 +59,7 @@ func TestAudit(t *testing.T) {
 	if err := os.RemoveAll(raftDir); err != nil {
 		t.Fatal(err)
 	}
-	wrong.cfg.JoinVia = []string{right.Addr().String()}
+	wrong.cfg.JoinVia = via(right.Addr().String())
 	healed := start(t, wrong.cfg)
 	healed.waitReady(t)
 	testwait.NoError(t, "the same state on all", func() error {

@@ -154,7 +154,7 @@ func (r *running) enrol(t *testing.T, role model.Role, hostname string) *ca.Iden
 func (r *running) addManager(t *testing.T, hostname string) *running {
 	t.Helper()
 	id := r.enrol(t, model.RoleManager, hostname)
-	m := start(t, Config{Identity: id, JoinVia: []string{r.Addr().String()}})
+	m := start(t, Config{Identity: id, JoinVia: via(r.Addr().String())})
 	m.waitReady(t)
 	testwait.NoError(t, hostname+" has a vote", func() error {
 		for _, p := range m.Raft().Members {
@@ -364,3 +364,6 @@ func (a *fakeAgent) state() (model.AssignmentSet, error) {
 	defer a.mu.Unlock()
 	return a.set, a.err
 }
+
+// via returns a Config.JoinVia with one address.
+func via(addr string) func() []string { return func() []string { return []string{addr} } }

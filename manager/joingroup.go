@@ -26,8 +26,9 @@ type startOptions struct {
 // joins the existing group.
 func (m *Manager) loadOrJoin(ctx context.Context) (startOptions, error) {
 	s, err := openRaftIdentity(m.cfg.FS, m.cfg.DataDir, m.cfg.Identity)
+	knowsManagers := m.cfg.JoinVia != nil && len(m.cfg.JoinVia()) > 0
 	switch {
-	case err == nil && m.cfg.Bootstrap == nil && !hasLog(m.cfg.FS, s.raftDir(m.cfg.DataDir)) && len(m.cfg.JoinVia) > 0:
+	case err == nil && m.cfg.Bootstrap == nil && !hasLog(m.cfg.FS, s.raftDir(m.cfg.DataDir)) && knowsManagers:
 		// The entries that this member had acknowledged are missing: its log was lost, or removed after a quarantine.
 		// It must join with a new raft id.
 		return m.joinGroup(ctx)
@@ -39,7 +40,7 @@ func (m *Manager) loadOrJoin(ctx context.Context) (startOptions, error) {
 	case m.cfg.Bootstrap != nil:
 		s = newRaftIdentity(firstRaftID)
 		return startOptions{raftIdentity: s, Bootstrap: true}, s.saveFor(m.cfg.FS, m.cfg.DataDir, m.cfg.Identity)
-	case len(m.cfg.JoinVia) == 0:
+	case !knowsManagers:
 		return startOptions{}, fmt.Errorf("%s has no identity for the group of managers, and knows no manager to join through", m.cfg.DataDir)
 	}
 	return m.joinGroup(ctx)
@@ -54,8 +55,8 @@ var ErrNoManager = errors.New("this node is not one of the managers")
 
 // joinGroup asks the other managers to add this one to the group, until one of them has done so.
 func (m *Manager) joinGroup(ctx context.Context) (startOptions, error) {
-	others := slices.DeleteFunc(slices.Clone(m.cfg.JoinVia), func(addr string) bool { return addr == m.cfg.AdvertiseAddr })
 	for {
+		others := slices.DeleteFunc(slices.Clone(m.cfg.JoinVia()), func(addr string) bool { return addr == m.cfg.AdvertiseAddr })
 		last := errors.New("no other manager is known")
 		for _, addr := range others {
 			resp, err := m.requestJoin(ctx, addr)

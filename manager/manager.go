@@ -42,8 +42,9 @@ type Config struct {
 	FormerDirs []string
 	// Bootstrap creates a new cluster if DataDir contains none.
 	Bootstrap *Bootstrap
-	// JoinVia lists managers (HOST:PORT) through which to join the group if DataDir contains no raft identity.
-	JoinVia []string
+	// JoinVia returns managers (HOST:PORT) through which to join the group if DataDir contains no raft identity. Each
+	// attempt calls it, because the node may learn of others meanwhile. It may be nil.
+	JoinVia func() []string
 	// Contacts lists addresses of managers (HOST:PORT) from the user, in case the other members have new addresses.
 	Contacts []string
 	// TrustedUnderlay allows unencrypted networks between nodes with public addresses.

@@ -59,6 +59,6 @@ func TestOlderCopyIsQuarantined(t *testing.T) {
 	if err := os.RemoveAll(old.raftDir()); err != nil {
 		t.Fatal(err)
 	}
-	old.cfg.JoinVia = []string{other.Addr().String()}
+	old.cfg.JoinVia = via(other.Addr().String())
 	start(t, old.cfg).waitReady(t)
 }

@@ -249,7 +249,7 @@ func TestPromotion(t *testing.T) {
 	if id.Role() != model.RoleManager {
 		t.Fatalf("its new certificate says %s", id.Role())
 	}
-	m2 := start(t, Config{Identity: id, JoinVia: []string{m1.Addr().String()}})
+	m2 := start(t, Config{Identity: id, JoinVia: via(m1.Addr().String())})
 	m2.waitReady(t)
 	if n := nodeOf(m2, id); n.Role != model.RoleManager || n.RaftID == 0 {
 		t.Fatalf("the node is %s, member %d", n.Role, n.RaftID)

@@ -54,7 +54,8 @@ func newCluster(t *testing.T) *cluster {
 	c.succeeds(err)
 	c.startManager(manager.Config{Identity: id, Bootstrap: &manager.Bootstrap{Cluster: record, Node: node}})
 	for _, name := range []string{"m2", "m3"} {
-		c.startManager(manager.Config{Identity: c.join(model.RoleManager, name), JoinVia: c.addrs()[:1]})
+		first := c.addrs()[:1]
+		c.startManager(manager.Config{Identity: c.join(model.RoleManager, name), JoinVia: func() []string { return first }})
 	}
 	for i := range 3 {
 		c.workers = append(c.workers, c.startWorker(i, c.join(model.RoleWorker, fmt.Sprint("w", i+1))))

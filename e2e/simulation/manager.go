@@ -62,7 +62,7 @@ func (d *daemon) startManager() {
 	var err error
 	m.Manager, err = manager.New(manager.Config{
 		Identity: d.identity, DataDir: managerDir, FS: d.raftDisk.files, AdvertiseAddr: d.apiAddr(),
-		Bootstrap: d.bootstrap, JoinVia: d.managerAddrs, MaxLevel: d.level, TrustedUnderlay: true,
+		Bootstrap: d.bootstrap, JoinVia: func() []string { return d.managerAddrs }, MaxLevel: d.level, TrustedUnderlay: true,
 		PublishTables: d.tablesPublisher(), Logger: d.logger(), Simulator: m,
 	})
 	if err != nil {

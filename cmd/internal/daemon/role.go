@@ -62,7 +62,7 @@ func (m *member) runManagerOnce(ctx context.Context) error {
 		AdvertiseAddr: rec.Addresses.Advertise,
 		SecondAddr:    rec.swarmAddr(), // with Docker Swarm's port, or empty
 		Bootstrap:     m.bootstrap,
-		JoinVia:       m.managerAddrs(),
+		JoinVia:       m.managerAddrs,
 		Contacts:      m.d.configuredManagers,
 		MaxLevel:      uint32(m.d.cfg.MaxFeatureLevel),
 		Checkup:       m.d.answerHealthReport,
