@@ -26,6 +26,7 @@ func (d *driver) finish() {
 	for _, f := range d.faults {
 		d.endFault(f)
 	}
+	d.tellStrayNodes()
 	d.awaitSessions()
 	for _, n := range d.nodes {
 		d.makeUsable(n)

@@ -2,6 +2,7 @@ package simulation
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/version"
@@ -120,11 +121,8 @@ func (d *driver) restore() {
 	first.start()
 	d.takeOutputs()
 	d.restored(first.manager().View())
-	for _, n := range d.nodes { // as by `swarmnet cluster join` with the new manager
-		n.contact = first.apiAddr()
-		if running := cmp.Or(n.daemon, n.hung); running != nil {
-			running.session.Follow([]string{n.contact})
-		}
+	for _, n := range d.nodes {
+		n.follow(first)
 		if _, known := d.backup.Node(n.id); !known {
 			d.rejoin(n, false)
 		}
@@ -146,4 +144,23 @@ func (w *World) restored(s *state.State) {
 	w.setTruth(s)
 	w.data.restored()
 	w.model.restored()
+}
+
+// follow tells a node of a manager, as `swarmnet cluster join` does.
+func (n *node) follow(manager *node) {
+	n.contact = manager.apiAddr()
+	if running := cmp.Or(n.daemon, n.hung); running != nil {
+		running.session.Follow([]string{n.contact})
+	}
+}
+
+// tellStrayNodes helps the nodes that were away while all managers that they know were demoted.
+func (w *World) tellStrayNodes() {
+	managers := w.withRole(model.RoleManager)
+	for _, n := range w.nodes {
+		isKnown := func(m *node) bool { return m.apiAddr() == n.contact || slices.Contains(n.managerAddrs, m.apiAddr()) }
+		if len(managers) > 0 && !slices.ContainsFunc(managers, isKnown) {
+			n.follow(managers[0])
+		}
+	}
 }
