@@ -116,6 +116,18 @@ func preferences(s set) string {
 	return fmt.Sprint(byNames, byPorts)
 }
 
+func TestKnownTaskIsPreferredToAHiddenSuccessor(t *testing.T) {
+	last, tables := withHiddenTask()
+	replace(tables, "", "api.2", "10.0.1.22")
+	edit(tables.Endpoints, "api.2", func(ep *model.PeerEndpoint) { ep.Node = "peer" })
+	last = Advance(last, tables)
+	replace(tables, "api.2", "api.3", "10.0.1.23")
+	next := Advance(last, tables)
+	if !next.Endpoints["api.1"].PreferredByPorts || next.Endpoints["api.2"].PreferredByPorts {
+		t.Errorf("it prefers %s", preferences(next))
+	}
+}
+
 func TestKnownTasksArePreferredIfSuccessorsMayFail(t *testing.T) {
 	showAPI := func(tables set) { addEndpoint(tables, "api.1", "app", "peer", "10.0.1.21") }
 	for _, c := range []struct {

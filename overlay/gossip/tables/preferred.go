@@ -21,15 +21,21 @@ func preferKnownEndpoints(next, tables model.AssignmentSet) {
 	isKnown := func(ep model.PeerEndpoint) bool { return ep.Meta.Created <= next.Revision }
 	hasGivenUpClient := map[model.NetworkID]bool{}
 	hasTaskWithoutSession := map[serviceOnNetwork]bool{}
+	atRisk := servicesWithUnreplacedTasks(next, tables)
 	for id, ep := range next.Endpoints {
-		if _, listed := tables.Endpoints[id]; !listed && ep.GivenUp && ep.Node == next.Self {
+		_, listed := tables.Endpoints[id]
+		switch {
+		case listed || !ep.GivenUp:
+		case ep.Node == next.Self:
 			hasGivenUpClient[ep.Network] = true
+		case !isKnown(ep): // a successor that has lost its session in turn, and gets no replies either
+			atRisk = append(atRisk, serviceOnNetwork{ep.Service, ep.Network})
 		}
 		if isKnown(ep) && isWanted(ep) && ep.Node != "" && !hasSession(tables, ep.Node) {
 			hasTaskWithoutSession[serviceOnNetwork{ep.Service, ep.Network}] = true
 		}
 	}
-	mayNeedOldTask := callersOf(servicesWithUnreplacedTasks(next, tables), tables)
+	mayNeedOldTask := callersOf(atRisk, tables)
 	for id, ep := range next.Endpoints {
 		v, exists := tables.Services[ep.Service]
 		// After a change by a user, the new tasks are the right ones.
