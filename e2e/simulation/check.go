@@ -64,8 +64,11 @@ func (d *daemon) lookAt(s model.Service) {
 	}
 	settled := d.settled()
 	for _, att := range s.Spec.Networks {
-		if !slices.ContainsFunc(d.want.Tasks, func(t desired.Task) bool { return slices.Contains(t.Lookup, att.Network) }) {
-			continue // no task on this node uses the network
+		// A follower lacks an endpoint whose address it still uses, and may have the task's others.
+		living := filter(living, func(a alive) bool { return a.ep.Network == att.Network })
+		isUsed := slices.ContainsFunc(d.want.Tasks, func(t desired.Task) bool { return slices.Contains(t.Lookup, att.Network) })
+		if !isUsed || len(living) == 0 {
+			continue
 		}
 		var names []string
 		for _, name := range append([]string{s.Spec.Name}, att.Aliases...) {

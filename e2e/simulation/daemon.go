@@ -55,7 +55,7 @@ type daemon struct {
 	publisher  tables.Publisher
 	endpoints  tables.OwnEndpoints
 	endedPeers tables.EndedPeers
-	dropped    map[model.EndpointID]uint64       // their tasks have ended, as the node has learned in this epoch
+	dropped    map[model.EndpointID]droppedEndpoint
 	lastKnown  map[model.ServiceID]model.Service // the services of the node's tasks
 
 	gossip   *gossiper
@@ -78,7 +78,7 @@ type daemon struct {
 func newDaemon(n *node) *daemon {
 	d := &daemon{node: n, since: n.w.now, runners: map[model.TaskID]*runner{}, wantedRole: n.identity.Role()}
 	d.ctx, d.cancel = context.WithCancel(n.w.ctx)
-	d.dropped, d.lastKnown = map[model.EndpointID]uint64{}, map[model.ServiceID]model.Service{}
+	d.dropped, d.lastKnown = map[model.EndpointID]droppedEndpoint{}, map[model.ServiceID]model.Service{}
 	d.gossip = newGossiper(d)
 	d.endpoints.Rows = d.gossip
 	return d

@@ -54,6 +54,9 @@ func (w *World) checkEntry(e entry) {
 			is, _ := c.After.(model.Task)
 			w.noteStop(is)
 		}
+		if ep, ok := c.After.(model.Endpoint); ok {
+			w.noteReuse(ep)
+		}
 	}
 }
 

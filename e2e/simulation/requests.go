@@ -125,7 +125,11 @@ func (p *dataPath) connect(from *node, client *workload, service model.ServiceID
 		} else {
 			out.mayFail = true
 		}
-		if l := from.receiverIn(p.nodes[from].set, a); l != nil && !p.w.reaches(from, l.n) {
+	}
+	// A balancer may be empty because it has dropped the tasks beyond a cut.
+	for _, ep := range p.nodes[from].set.Endpoints {
+		isChosen := len(backends) == 0 || slices.ContainsFunc(ep.Addrs, func(a netip.Prefix) bool { return slices.Contains(backends, a.Addr()) })
+		if ep.Service == service && isChosen && ep.Node != "" && !p.w.reaches(from, p.w.byID[ep.Node]) {
 			out.meetsCut = true
 		}
 	}
@@ -305,7 +309,7 @@ func describe(o outcome) string {
 
 // isExempt reports whether the requests that pass a workload may fail.
 func (c requestCheck) isExempt(l *workload) bool {
-	return c.w.stoppedInSession[l.task.ID] || c.heardToStop[l.task.ID] || c.hasLostItsAddress(l)
+	return c.w.stoppedInSession[l.task.ID] || c.heardToStop[l.task.ID] || l.hasLostItsAddress
 }
 
 // noteStop records a task that the managers tell to stop while they take its node for connected.
@@ -315,14 +319,15 @@ func (w *World) noteStop(t model.Task) {
 	}
 }
 
-// hasLostItsAddress reports whether the managers have given an address of a workload to another holder.
-func (c requestCheck) hasLostItsAddress(l *workload) bool {
-	for _, ep := range c.truth.Endpoints {
-		if ep.Task != l.task.ID && slices.ContainsFunc(ep.Addrs, func(p netip.Prefix) bool { return slices.Contains(l.addrs, p) }) {
-			return true
+// noteReuse marks the workloads whose address the managers give to a new endpoint.
+func (w *World) noteReuse(ep model.Endpoint) {
+	for _, n := range w.nodes {
+		for id, l := range n.loads {
+			if id != ep.Task && slices.ContainsFunc(ep.Addrs, func(p netip.Prefix) bool { return slices.Contains(l.addrs, p) }) {
+				l.hasLostItsAddress = true
+			}
 		}
 	}
-	return false
 }
 
 // checkHiddenTasksRefuse checks that a forbidden client gets no packet to a protected task that the managers hide. That

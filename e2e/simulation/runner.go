@@ -33,6 +33,8 @@ type workload struct {
 	addrs    []netip.Prefix
 	networks map[netip.Addr]model.NetworkID // of addrs
 	leased   time.Duration                  // the beginning of its lease, if it has fencing
+
+	hasLostItsAddress bool // the managers have given it to another holder
 }
 
 func (l *workload) takeAddrs(t desired.Task) {

@@ -1,6 +1,7 @@
 package simulation
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -39,9 +40,19 @@ func (d *daemon) checkPlan() {
 	d.checkAddressesAreUnique()
 }
 
+// droppedEndpoint is one whose task has ended, as a node has learned in an epoch.
+type droppedEndpoint struct {
+	network model.NetworkID
+	epoch   uint64
+}
+
 // checkNoTaskReturns checks that a task whose workload has ended stays out of use, once the node has dropped it.
 func (d *daemon) checkNoTaskReturns() {
 	set, view := d.reading.Set, d.reading.View
+	maps.DeleteFunc(d.dropped, func(_ model.EndpointID, e droppedEndpoint) bool {
+		_, isOnNetwork := set.Networks[e.network]           // a node that joins it again starts afresh
+		return !isOnNetwork || e.epoch != set.Cluster.Epoch // a backup may bring back any task
+	})
 	for id, ep := range set.Endpoints {
 		on := d.w.byID[ep.Node]
 		if on == nil || ep.State != model.TaskRunning {
@@ -51,11 +62,11 @@ func (d *daemon) checkNoTaskReturns() {
 			continue
 		}
 		if row, _ := view.Row(id, ep.Node); row.State == gossip.EndpointDraining {
-			d.dropped[id] = set.Cluster.Epoch
+			d.dropped[id] = droppedEndpoint{ep.Network, set.Cluster.Epoch}
 		}
-		epoch, dropped := d.dropped[id]
+		_, dropped := d.dropped[id]
 		usable := len(gossip.Usable(set, view, []model.PeerEndpoint{ep})) > 0
-		if dropped && usable && epoch == set.Cluster.Epoch { // a backup may bring back any task
+		if dropped && usable {
 			d.w.fail("%s has ended, and is back in use on %s", ep.TaskName, d.name)
 		}
 	}
@@ -115,12 +126,13 @@ func (w *World) isAtRest() bool {
 // awaitsRepair reports whether the nodes have heard of different tables, and the gossip has had fewer than three repairs.
 // With many lost packets, a node may miss a batch, each of its pulls, and the first repairs.
 func (w *World) awaitsRepair() bool {
-	revisions := map[uint64]bool{}
+	revisions, since := map[uint64]bool{}, w.changedAt+nameDelay
 	for _, n := range w.nodes {
+		since = max(since, n.daemon.gossip.stalledUntil) // a download doubles its timeout with each lost pull
 		var reader tables.Reader
 		revisions[reader.Newest(n.daemon.gossip.speaker, n.daemon.set).Revision] = true
 	}
-	return len(revisions) > 1 && w.now-w.changedAt < nameDelay+3*repairPeriod
+	return len(revisions) > 1 && w.now-since < 3*repairPeriod
 }
 
 // checkTablesAtRest checks all nodes, with or without a session, once for each state that lasts.
