@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -20,9 +22,8 @@ import (
 // in the order of events. Each event and each output has its own seed for rnd. So a message that a goroutine sends only
 // sometimes, as it ends, changes nothing else.
 type clock struct {
-	seed uint64
-	// seedCrypto seeds crypto/rand, from which the product takes its ids, its keys and the timeouts of elections.
-	seedCrypto func(uint64)
+	t          *testing.T
+	seed       uint64
 	noise      *rand.PCG // the source of rnd
 	rnd        *rand.Rand
 	began      time.Time
@@ -69,11 +70,13 @@ func (e *events) Pop() any {
 	return last
 }
 
-func newClock(seed uint64, seedCrypto func(uint64)) *clock {
+// newClock also seeds crypto/rand, from which the product takes its ids, its keys and the timeouts of elections.
+func newClock(t *testing.T, seed uint64) *clock {
+	cryptotest.SetGlobalRandom(t, seed)
 	pulse.Join() // otherwise the phase of the product's timers would depend on the start of the process
 	noise := rand.NewPCG(seed, 0)
 	return &clock{
-		seed: seed, seedCrypto: seedCrypto, noise: noise, rnd: rand.New(noise),
+		t: t, seed: seed, noise: noise, rnd: rand.New(noise),
 		began: time.Now(), timer: time.NewTimer(0), posted: make(chan struct{}, 1),
 	}
 }
@@ -151,7 +154,7 @@ func (c *clock) runUntil(most time.Duration, done func() bool) bool {
 func (c *clock) sleep(d time.Duration) {
 	if c.hadOutputs { // otherwise the product has hardly drawn anything, and seeding is slow
 		c.hadOutputs = false
-		c.seedCrypto(c.seed<<40 ^ uint64(c.now))
+		cryptotest.SetGlobalRandom(c.t, c.seed<<40^uint64(c.now))
 	}
 	c.timer.Reset(d)
 	select {

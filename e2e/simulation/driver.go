@@ -6,6 +6,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/version"
@@ -23,19 +24,19 @@ type Result struct {
 	Counts   Counts
 }
 
-// Generate draws a script from a seed while it runs it.
-func Generate(b Bubble, seed uint64) Result {
+// generate draws a script from a seed while it runs it.
+func generate(t *testing.T, seed uint64) Result {
 	names, pace := drawActions(rand.New(rand.NewPCG(seed, 1)))
 	script := Script{Seed: seed}
 	for i, name := range slices.Insert(names, 0, clusterAction) {
 		script.Steps = append(script.Steps, Step{Number: i, Action: name})
 	}
 	d := &driver{pace: pace, chooser: chooser{draw: rand.New(rand.NewPCG(seed, 2))}}
-	return d.drive(b, script)
+	return d.drive(t, script)
 }
 
-// Replay runs a script.
-func Replay(b Bubble, script Script) Result { return new(driver).drive(b, script) }
+// replay runs a script.
+func replay(t *testing.T, script Script) Result { return new(driver).drive(t, script) }
 
 // driver takes a world through the steps of a script.
 type driver struct {
@@ -54,15 +55,15 @@ type driver struct {
 
 const clusterAction = "cluster"
 
-func (d *driver) drive(b Bubble, script Script) (r Result) {
+func (d *driver) drive(t *testing.T, script Script) (r Result) {
 	r.Script.Seed = script.Seed
 	begin := func(step Step) {
 		d.given, d.asked, d.taken = step.Args, map[string]int{}, Step{Number: step.Number, Action: step.Action}
 	}
 	begin(script.Steps[0])
-	d.World = newWorld(b, script.Seed, d.chooseSettings())
-	r.Script.Steps = []Step{d.taken}
-	d.play(func() {
+	simulate(t, script.Seed, d.chooseSettings(), func(w *World) {
+		d.World = w
+		r.Script.Steps = []Step{d.taken}
 		d.formCluster()
 		for _, step := range script.Steps[1:] {
 			begin(step)

@@ -3,6 +3,7 @@ package simulation
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/testing/testenv"
@@ -86,11 +87,15 @@ func tellStories(t *testing.T, kind storyKind, seeds []uint64) {
 }
 
 func tellStory(t *testing.T, kind storyKind, seed uint64) (s *story) {
-	dir := t.TempDir()
-	inBubble(t, seed, func(b Bubble) {
-		s = newStory(b, seed, dir, kind)
-		s.play(s.tell)
-		s.note("the state's hash is %x", s.truth().Hash())
+	settings := defaultSettings()
+	settings.tables, settings.latency = false, 5*time.Millisecond
+	if seed%3 == 2 {
+		settings.skew = time.Hour
+	}
+	simulate(t, seed, settings, func(w *World) {
+		s = newStory(w, t.TempDir(), kind)
+		s.tell()
 	})
+	s.note("the state's hash is %x", s.truth().Hash())
 	return s
 }

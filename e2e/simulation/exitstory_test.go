@@ -47,16 +47,10 @@ type story struct {
 	away    map[*node]time.Duration // when it was last seen down or drained
 }
 
-func newStory(b Bubble, seed uint64, dir string, kind storyKind) *story {
-	settings := defaultSettings()
-	settings.tables, settings.latency = false, 5*time.Millisecond
-	if seed%3 == 2 {
-		settings.skew = time.Hour
-	}
-	w := newWorld(b, seed, settings)
+func newStory(w *World, dir string, kind storyKind) *story {
 	w.programs = &programs{w: w, pulls: map[model.TaskID]error{}, images: map[[2]string]time.Duration{}}
 	s := &story{
-		World: w, draw: rand.New(rand.NewPCG(seed, 0)), dir: dir, away: map[*node]time.Duration{},
+		World: w, draw: rand.New(rand.NewPCG(w.seed, 0)), dir: dir, away: map[*node]time.Duration{},
 		submissions: map[model.ServiceID][]uint64{}, kind: kind,
 	}
 	s.roles = drawRoles(s.draw)

@@ -36,15 +36,6 @@ type large struct {
 	ids int
 }
 
-func newLarge(b Bubble, seed uint64, nodes int, withTables bool) *large {
-	s := defaultSettings()
-	s.workerCount, s.tables, s.loss = nodes-s.managerCount, withTables, 0.01
-	s.spec.MemoryBudget = 2 << 30
-	l := &large{World: newWorld(b, seed, s)}
-	l.figures = newFigures()
-	return l
-}
-
 func (l *large) id() string {
 	l.ids++
 	return model.DeriveID("large", fmt.Sprint(l.ids))

@@ -17,8 +17,6 @@ import (
 
 var size = flag.Int("nodes", 20, "the size of the large cluster")
 
-var withTables = flag.Bool("tables", true, "let the leader of TestLargeCluster publish the gossip tables")
-
 // TestLargeCluster leads a cluster with 5 services and 50 tasks for each node through the events of
 // docs/operate/sizes.md. With -v it prints the figures. All times are virtual.
 func TestLargeCluster(t *testing.T) {
@@ -26,14 +24,17 @@ func TestLargeCluster(t *testing.T) {
 		t.Skip("long: make test-simulation runs it")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(min(max(80, 80000 / *size), 400))) // a thousand nodes keep 11 GiB
-	seed := seeds.First(t)
-	inBubble(t, seed, func(b Bubble) {
-		l := newLarge(b, seed, *size, *withTables)
-		l.play(func() { playScenes(t, l) })
-		if len(l.failures) > 0 {
-			t.Error(strings.Join(l.failures, "\n"))
-		}
+	s := defaultSettings()
+	s.workerCount, s.loss = *size-s.managerCount, 0.01
+	s.spec.MemoryBudget = 2 << 30
+	l := &large{}
+	simulate(t, seeds.First(t), s, func(w *World) {
+		l.World, w.figures = w, newFigures()
+		playScenes(t, l)
 	})
+	if len(l.failures) > 0 {
+		t.Error(strings.Join(l.failures, "\n"))
+	}
 }
 
 func playScenes(t *testing.T, l *large) {

@@ -3,7 +3,6 @@ package simulation
 import (
 	"flag"
 	"fmt"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -11,9 +10,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/cryptotest"
-	"testing/synctest"
-	"time"
 
 	"github.com/swarmnet/swarmnet/internal/testing/seeds"
 	"github.com/swarmnet/swarmnet/internal/testing/testenv"
@@ -21,7 +17,6 @@ import (
 
 var (
 	shrink   = flag.Bool("shrink", false, "shrink the script of a seed that fails")
-	details  = flag.Bool("details", false, "print the log's entries and the daemons' messages")
 	failFast = flag.Int("failures", 1, "the number of failed seeds after which no further ones begin")
 	script   = flag.String("script", "testdata/*.txt", "the files that TestScripts runs")
 )
@@ -31,35 +26,6 @@ func TestMain(m *testing.M) {
 	debug.SetGCPercent(800) // a run keeps little memory for long
 	runtime.MemProfileRate = 0
 	m.Run()
-}
-
-// inBubble calls f in virtual time, with keys and ids that follow from a seed. The seeds of one process cannot run side
-// by side, because they share crypto/rand.
-func inBubble(t *testing.T, seed uint64, f func(Bubble)) {
-	synctest.Test(t, func(t *testing.T) {
-		b := Bubble{SeedCrypto: func(seed uint64) { cryptotest.SetGlobalRandom(t, seed) }}
-		b.SeedCrypto(seed)
-		if began := time.Now(); *details {
-			sinceBeginning := func(_ []string, a slog.Attr) slog.Attr {
-				if a.Key == slog.TimeKey {
-					a.Value = slog.DurationValue(a.Value.Time().Sub(began).Round(time.Millisecond))
-				}
-				return a
-			}
-			b.Details = slog.New(slog.NewTextHandler(os.Stdout, &slog.HandlerOptions{ReplaceAttr: sinceBeginning}))
-		}
-		f(b)
-	})
-}
-
-func generate(t *testing.T, seed uint64) (r Result) {
-	inBubble(t, seed, func(b Bubble) { r = Generate(b, seed) })
-	return r
-}
-
-func replay(t *testing.T, s Script) (r Result) {
-	inBubble(t, s.Seed, func(b Bubble) { r = Replay(b, s) })
-	return r
 }
 
 func report(r Result) string {

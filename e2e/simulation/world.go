@@ -2,11 +2,15 @@ package simulation
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"log/slog"
 	"maps"
 	"net/netip"
+	"os"
 	"slices"
+	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
@@ -15,6 +19,8 @@ import (
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
+
+var printsDetails = flag.Bool("details", false, "print the log's entries and the daemons' messages")
 
 // settings describe a cluster and its surroundings.
 type settings struct {
@@ -77,16 +83,26 @@ type World struct {
 	details  *slog.Logger // nil unless all events are to be printed
 }
 
-// Bubble is what a run needs beside the bubble of testing/synctest in which it must be.
-type Bubble struct {
-	SeedCrypto func(uint64) // as by testing/cryptotest
-	Details    *slog.Logger // prints the log's entries and the daemons' messages; may be nil
+// simulate calls f in virtual time, with a new world whose keys and ids follow from a seed. It then ends all goroutines of
+// that world. The runs of one process cannot be concurrent, because they share crypto/rand.
+func simulate(t *testing.T, seed uint64, s settings, f func(*World)) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, seed, s)
+		defer func() {
+			w.cancel()
+			time.Sleep(time.Minute) // some goroutines outlive their contexts for a moment
+			if p := recover(); p != nil && p != (aborted{}) {
+				panic(p)
+			}
+		}()
+		f(w)
+	})
 }
 
 // newWorld returns a world whose machines are off.
-func newWorld(b Bubble, seed uint64, s settings) *World {
+func newWorld(t *testing.T, seed uint64, s settings) *World {
 	w := &World{
-		clock: newClock(seed, b.SeedCrypto), settings: s, details: b.Details,
+		clock: newClock(t, seed), settings: s,
 		byID: map[model.NodeID]*node{}, byAddr: map[string]*node{},
 		protections: map[model.NetworkID][]protection{}, lastDown: map[model.NodeID]uint64{},
 		stoppedInSession: map[model.TaskID]bool{},
@@ -94,6 +110,9 @@ func newWorld(b Bubble, seed uint64, s settings) *World {
 			newest: state.New(), rollbacks: map[model.ServiceID][]rollback{}, reached: map[uint64]uint64{},
 			counts: Counts{Commands: map[string]int{}},
 		},
+	}
+	if *printsDetails {
+		w.details = slog.New(slog.NewTextHandler(os.Stdout, &slog.HandlerOptions{ReplaceAttr: w.withTimeOfRun}))
 	}
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	w.admin = user{w: w, as: ca.Peer{Subject: ca.Subject{Kind: ca.KindAdmin}, Local: true}}
@@ -157,18 +176,6 @@ func (w *World) poll(most time.Duration, done func() bool) bool {
 // aborted is the value of the panic that ends a run which cannot go on.
 type aborted struct{}
 
-// play calls a function that uses the world, and then ends all goroutines in the bubble.
-func (w *World) play(f func()) {
-	defer func() {
-		w.cancel()
-		time.Sleep(time.Minute) // some outlive their contexts for a moment
-		if p := recover(); p != nil && p != (aborted{}) {
-			panic(p)
-		}
-	}()
-	f()
-}
-
 // perNode returns a delay that grows with the cluster.
 func (w *World) perNode(d time.Duration) time.Duration { return d * time.Duration(len(w.nodes)) }
 
@@ -181,6 +188,14 @@ func (w *World) detail(format string, args ...any) {
 	if w.details != nil {
 		w.details.Info(fmt.Sprintf(format, args...))
 	}
+}
+
+// withTimeOfRun replaces the date of a log line by the time since the run began.
+func (w *World) withTimeOfRun(_ []string, a slog.Attr) slog.Attr {
+	if a.Key == slog.TimeKey {
+		a.Value = slog.DurationValue(a.Value.Time().Sub(w.began).Round(time.Millisecond))
+	}
+	return a
 }
 
 // fail records a failure.
