@@ -24,7 +24,7 @@ const (
 	steady = 6 * time.Second
 )
 
-// look checks on every node the conditions that must hold at any time.
+// look checks on every node the conditions that must hold at any time, and schedules the next look.
 func (w *World) look() {
 	if w.judgesNetworks() {
 		w.checkTablesAtRest()
@@ -37,6 +37,7 @@ func (w *World) look() {
 			}
 		}
 	}
+	w.after(lookEvery, w.look)
 }
 
 // isDueForLook reports whether a node has changed since the last look at it, or that is a while ago.

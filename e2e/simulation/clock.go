@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"container/heap"
 	"hash/crc32"
 	"math/rand/v2"
 	"slices"
@@ -11,6 +10,8 @@ import (
 	"testing/cryptotest"
 	"testing/synctest"
 	"time"
+
+	"github.com/tidwall/btree"
 
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
@@ -28,7 +29,7 @@ type clock struct {
 	rnd        *rand.Rand
 	began      time.Time
 	now        time.Duration // since began
-	queue      events
+	queue      *btree.BTreeG[event]
 	serial     uint64
 	timer      *time.Timer
 	hadOutputs bool // since the last sleep
@@ -54,20 +55,11 @@ type event struct {
 	do     func()
 }
 
-type events []event
-
-func (e events) Len() int { return len(e) }
-func (e events) Less(i, j int) bool {
-	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].serial < e[j].serial
-}
-func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e *events) Push(x any)   { *e = append(*e, x.(event)) }
-func (e *events) Pop() any {
-	old := *e
-	last := old[len(old)-1]
-	old[len(old)-1].do = nil
-	*e = old[:len(old)-1]
-	return last
+func (e event) isBefore(other event) bool {
+	if e.at == other.at {
+		return e.serial < other.serial
+	}
+	return e.at < other.at
 }
 
 // newClock also seeds crypto/rand, from which the product takes its ids, its keys and the timeouts of elections.
@@ -77,6 +69,7 @@ func newClock(t *testing.T, seed uint64) *clock {
 	noise := rand.NewPCG(seed, 0)
 	return &clock{
 		t: t, seed: seed, noise: noise, rnd: rand.New(noise),
+		queue: btree.NewBTreeGOptions(event.isBefore, btree.Options{NoLocks: true}),
 		began: time.Now(), timer: time.NewTimer(0), posted: make(chan struct{}, 1),
 	}
 }
@@ -85,14 +78,7 @@ func (c *clock) time() time.Time { return c.began.Add(c.now) }
 
 func (c *clock) after(d time.Duration, do func()) {
 	c.serial++
-	heap.Push(&c.queue, event{at: c.now + d, serial: c.serial, seed: c.rnd.Uint64(), do: do})
-}
-
-// every calls do in each period d. The first call is at a random time within the first period.
-func (c *clock) every(d time.Duration, do func()) {
-	var again func()
-	again = func() { do(); c.after(d, again) }
-	c.after(c.between(0, d), again)
+	c.queue.Set(event{at: c.now + d, serial: c.serial, seed: c.rnd.Uint64(), do: do})
 }
 
 // between returns a random duration.
@@ -132,19 +118,17 @@ func (c *clock) runUntil(most time.Duration, done func() bool) bool {
 	end := c.now + most
 	defer c.noise.Seed(c.seed, c.rnd.Uint64()) // for the caller
 	for c.takeOutputs(); !done(); c.takeOutputs() {
-		next := end
-		if len(c.queue) > 0 {
-			next = min(end, c.queue[0].at)
-		}
-		switch {
-		case len(c.queue) > 0 && c.queue[0].at <= c.now:
-			e := heap.Pop(&c.queue).(event)
+		switch e, isQueued := c.queue.Min(); {
+		case isQueued && e.at <= c.now:
+			c.queue.PopMin()
 			c.noise.Seed(c.seed, e.seed)
 			e.do()
 		case c.now >= end:
 			return false
+		case isQueued && e.at < end:
+			c.sleep(e.at - c.now)
 		default:
-			c.sleep(next - c.now)
+			c.sleep(end - c.now)
 		}
 	}
 	return true

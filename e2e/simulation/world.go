@@ -142,7 +142,7 @@ func (w *World) form() {
 		n.join(token)
 	}
 	w.together(w.nodes, (*node).powerOn)
-	w.every(lookEvery, w.look)
+	w.after(w.between(0, lookEvery), w.look)
 }
 
 func (w *World) awaitVoters(count int) {
