@@ -16,13 +16,28 @@ type rollback struct {
 	level   uint32
 }
 
-// checkPlan judges a plan by the state and the time that its leader had.
-func (w *World) checkPlan(view *state.State, now time.Time, plan []state.Command) {
-	w.checkBudgets(view, now, plan)
-	w.checkSpread(view, now, plan)
-	for _, c := range plan {
-		if c, ok := c.(state.RollbackService); ok {
-			w.rollbacks[c.ID] = append(w.rollbacks[c.ID], rollback{view.Shared().Service(c.ID).SpecVersion, view.Level()})
+// checkPlan judges each command of a plan by the state and the time that the leader had for it.
+func (w *World) checkPlan(from *state.State, now time.Time, plan []state.Command) {
+	draft, applied := state.NewDraft(from, now), 0
+	// The draft catches up only when a judge needs it, because most plans have no command for one.
+	stateBefore := func(i int) *state.State {
+		for ; applied < i; applied++ {
+			draft.Do(plan[applied])
+		}
+		return draft.View()
+	}
+	for i, c := range plan {
+		switch c := c.(type) {
+		case state.SetDesired:
+			if slices.Contains(plannedWork, c.Reason) {
+				w.checkBudgets(stateBefore(i).Shared(), c.Task)
+			}
+		case state.AssignTask:
+			if w.figures == nil { // in a large cluster, the counts take too long
+				w.checkSpread(stateBefore(i), c)
+			}
+		case state.RollbackService:
+			w.rollbacks[c.ID] = append(w.rollbacks[c.ID], rollback{from.Shared().Service(c.ID).SpecVersion, from.Level()})
 		}
 	}
 }

@@ -1,33 +1,13 @@
 package simulation
 
 import (
-	"slices"
-	"time"
-
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 )
 
-// checkSpread checks each assignment of a plan against the state that the leader had for it: an update takes no slot
-// to a node with more of the service's other slots, unless the slot cannot stay.
-func (w *World) checkSpread(from *state.State, now time.Time, plan []state.Command) {
-	assigns := func(c state.Command) bool {
-		_, ok := c.(state.AssignTask)
-		return ok
-	}
-	if w.figures != nil || !slices.ContainsFunc(plan, assigns) { // in a large cluster, the counts take too long
-		return
-	}
-	d := state.NewDraft(from, now)
-	for _, c := range plan {
-		if assign, ok := c.(state.AssignTask); ok {
-			w.checkAssignment(d.View(), assign)
-		}
-		d.Do(c)
-	}
-}
-
-func (w *World) checkAssignment(s *state.State, c state.AssignTask) {
+// checkSpread checks that an update takes no slot to a node with more of the service's other slots, unless the slot
+// cannot stay.
+func (w *World) checkSpread(s *state.State, c state.AssignTask) {
 	view := s.Shared()
 	t := view.Task(c.Task)
 	if t == nil || t.Slot == 0 {
