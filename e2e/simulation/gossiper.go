@@ -1,7 +1,6 @@
 package simulation
 
 import (
-	"cmp"
 	"crypto/ed25519"
 	"hash/fnv"
 	"maps"
@@ -29,8 +28,8 @@ type gossiper struct {
 	set     model.AssignmentSet              // of the last configure
 	others  []other                          // by node.at
 	nodes   map[model.NodeID]gossip.Liveness // nil if it must be computed again
-	early   map[gossip.RowKey][]byte
-	shown   uint64
+	early   map[gossip.RowKey][]byte         // the rows that were set before there was a speaker
+	shown   uint64                           // the speaker's generation at the last plan or request for one
 	// stalledUntil is the time by which a download must have got over the loss of its last pull.
 	stalledUntil time.Duration
 }
@@ -73,10 +72,8 @@ func (g *gossiper) configure() {
 	}
 	if g.speaker == nil {
 		g.speaker = gossip.NewSpeaker(gossip.NewTable(gossip.Options{Cluster: d.set.Cluster.ID, Self: d.id, Sign: checksum, Verify: verify}), d.w.rnd)
-		for _, k := range slices.SortedFunc(maps.Keys(g.early), func(a, b gossip.RowKey) int {
-			return cmp.Or(cmp.Compare(a.Network, b.Network), cmp.Compare(a.Name, b.Name))
-		}) {
-			if err := g.speaker.Put(k, g.early[k]); err != nil {
+		for k, value := range g.early {
+			if err := g.speaker.Put(k, value); err != nil {
 				panic(err)
 			}
 		}
@@ -163,24 +160,12 @@ func (g *gossiper) view() gossip.View {
 }
 
 func (g *gossiper) SetEndpoint(n model.NetworkID, ep model.EndpointID, state gossip.EndpointState) {
-	k, v := gossip.EndpointKey(n, ep), gossip.EncodeEndpoint(state)
-	if g.speaker == nil {
-		g.early[k] = v
-		return
-	}
-	g.speak(func(s *gossip.Speaker) []gossip.Out {
-		if err := s.Put(k, v); err != nil {
-			panic(err)
-		}
-		return s.Publish()
-	})
+	g.changeRows([]gossip.Change{{Key: gossip.EndpointKey(n, ep), Value: gossip.EncodeEndpoint(state)}})
 }
 
 func (g *gossiper) DeleteEndpoint(n model.NetworkID, ep model.EndpointID) {
 	g.d.w.figures.published(g.d.w.now, ep, gossip.EndpointUnknown)
-	k := gossip.EndpointKey(n, ep)
-	delete(g.early, k)
-	g.speak(func(s *gossip.Speaker) []gossip.Out { s.Delete(k); return s.Publish() })
+	g.changeRows([]gossip.Change{{Key: gossip.EndpointKey(n, ep), Deleted: true}})
 }
 
 // speak steps the speaker and sends the resulting messages.
@@ -210,7 +195,7 @@ func (g *gossiper) send(outs []gossip.Out) {
 			continue
 		}
 		from := g.d.node
-		w.after(w.delay(), to.guard(func() {
+		w.after(w.delay(), to.daemon.guard(func() {
 			if w.reaches(from, to) && to.daemon.gossip.speaker != nil {
 				to.daemon.gossip.handle(o.Msg)
 			}
@@ -220,8 +205,7 @@ func (g *gossiper) send(outs []gossip.Out) {
 
 func (g *gossiper) handle(m gossip.Message) {
 	g.speak(func(s *gossip.Speaker) []gossip.Out {
-		outs, err := s.Handle(m)
-		_ = err // a batch of a node that the managers have not named yet: a later repair brings it again
+		outs, _ := s.Handle(m) // it refuses the batches of nodes that the managers have not named yet; a repair resends them
 		return outs
 	})
 }

@@ -160,11 +160,3 @@ func (n *node) resume() {
 		n.loads[id].changed()
 	}
 }
-
-// guard returns a function that calls do if the node's current daemon is still running.
-func (n *node) guard(do func()) func() {
-	if n.daemon == nil {
-		return func() {}
-	}
-	return n.daemon.guard(do)
-}
