@@ -130,9 +130,18 @@ func (d *driver) cutPower() {
 }
 
 // cutFor interrupts the links between two groups of nodes.
-func (d *driver) cutFor(victim *node, lasts time.Duration, group, others []*node) {
-	d.addFault(victim, lasts, func() { d.cut(group, others, -1) })
-	d.cut(group, others, 1)
+func (w *World) cutFor(victim *node, lasts time.Duration, group, others []*node) {
+	change := func(by int) {
+		for _, a := range group {
+			for _, b := range others {
+				w.link(a, b).cuts += by
+				w.link(b, a).cuts += by
+			}
+		}
+		w.relink()
+	}
+	w.addFault(victim, lasts, func() { change(-1) })
+	change(1)
 }
 
 func (d *driver) isolate() {

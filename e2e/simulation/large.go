@@ -185,8 +185,7 @@ func (l *large) newLeader() scene {
 func (l *large) halves() scene {
 	even := filter(l.nodes, func(n *node) bool { return n.at%2 == 0 })
 	odd := filter(l.nodes, func(n *node) bool { return n.at%2 == 1 })
-	l.addFault(nil, 20*time.Second, func() { l.cut(even, odd, -1) })
-	l.cut(even, odd, 1)
+	l.cutFor(nil, 20*time.Second, even, odd)
 	l.run(10 * time.Second)
 	for i := 0; i < len(l.nodes); i += 10 {
 		v, _ := l.truth().ServiceByName(fmt.Sprintf("stack%d_0", i))

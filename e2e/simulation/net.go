@@ -29,25 +29,6 @@ func (w *World) talks(a, b *node) bool {
 // calls reports whether one daemon can call the API of another.
 func (w *World) calls(a, b *node) bool { return w.talks(a, b) && w.link(a, b).blocks == 0 }
 
-// reachesSince returns the time since when two machines have reached each other. It is only valid while they do.
-func (w *World) reachesSince(a, b *node) time.Duration {
-	if a == b {
-		return 0
-	}
-	return w.link(a, b).since
-}
-
-// cut adds change to the cuts between each pair of a node of one group, and a node of another.
-func (w *World) cut(group, others []*node, change int) {
-	for _, a := range group {
-		for _, b := range others {
-			w.link(a, b).cuts += change
-			w.link(b, a).cuts += change
-		}
-	}
-	w.relink()
-}
-
 // relink updates all links and their users. It is called after every change of a link, a machine or a daemon.
 func (w *World) relink() {
 	if w.bulk {
