@@ -91,9 +91,7 @@ func (s *story) holds(g goal) bool {
 	return g.accepts(buildOf(v.Spec.Task))
 }
 
-func runsWorkloads(n *node) bool {
-	return slices.ContainsFunc(sorted(n.loads), func(id model.TaskID) bool { return n.loads[id].there() })
-}
+func runsWorkloads(n *node) bool { return len(n.running()) > 0 }
 
 // lacksSuccessor reports whether a drain has stopped a server, and no other has become ready in its slot.
 func (c *command) lacksSuccessor(e *execution) bool {

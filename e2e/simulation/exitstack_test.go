@@ -55,8 +55,6 @@ func (r *role) limitsRestarts() bool {
 	return !r.neverFinishes() && r.restart != restartOnFailure
 }
 
-func oneOf[T any](rnd *rand.Rand, choices ...T) T { return choices[rnd.IntN(len(choices))] }
-
 // drawRoles returns one to three services.
 func drawRoles(rnd *rand.Rand) (roles []*role) {
 	var migration *role

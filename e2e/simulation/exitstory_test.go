@@ -131,9 +131,7 @@ func (s *story) restoreNodes() {
 			s.note("%s returns", n.name)
 			n.powerOn()
 		}
-		if n.inState().Spec.Availability != model.AvailabilityActive {
-			s.changeNode(n, func(spec *model.NodeSpec) { spec.Availability = model.AvailabilityActive })
-		}
+		s.endDrain(n)
 	}
 }
 
@@ -261,8 +259,8 @@ func (s *story) finishCommands() {
 
 func (s *story) endLongJobs() {
 	for _, n := range s.nodes {
-		for _, id := range sorted(n.loads) {
-			if l := n.loads[id]; l.there() && l.status.Stopping {
+		for _, l := range n.running() {
+			if l.status.Stopping {
 				l.end(0)
 			}
 		}

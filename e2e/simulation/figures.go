@@ -145,11 +145,7 @@ func (f *figures) sent(m gossip.Message) {
 		f.batchBytes += sizeOfBatches(m.Batches)
 	}
 	if f != nil && f.counting {
-		b, err := m.Encode()
-		if err != nil {
-			panic(err)
-		}
-		f.bytes += len(b) + packetOverhead
+		f.bytes += len(must(m.Encode())) + packetOverhead
 	}
 }
 

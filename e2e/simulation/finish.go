@@ -57,9 +57,7 @@ func (w *World) connected(n *node) bool {
 
 // makeUsable ends a node's drain, and gives it the newest version and the driver that its tasks may need.
 func (d *driver) makeUsable(n *node) {
-	if n.inState().Spec.Availability != model.AvailabilityActive {
-		d.changeNode(n, func(spec *model.NodeSpec) { spec.Availability = model.AvailabilityActive })
-	}
+	d.endDrain(n)
 	if n.level < version.FeatureLevel || d.hasDevices && n.devices == nil {
 		n.level = version.FeatureLevel
 		if d.hasDevices {

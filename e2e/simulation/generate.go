@@ -128,21 +128,22 @@ var openings = map[topic][]string{
 	sharing:   {"deploy-reader-first", "deploy", "deploy", "deploy"},
 }
 
+func oneOf[T any](rnd *rand.Rand, choices ...T) T { return choices[rnd.IntN(len(choices))] }
+
 const drawnSteps = 36
 
 // drawActions returns the actions of a seed, and the longest pause between them. Each seed has its own topics, and leaves
 // out some actions and prefers others, because a rare bug needs much of a few things ("swarm testing").
 func drawActions(rnd *rand.Rand) (names []string, pace time.Duration) {
-	oneOf := func(topics ...topic) topic { return topics[rnd.IntN(len(topics))] }
 	topics := []topic{faults}
 	for len(topics) == 1 || rnd.IntN(4) == 0 {
-		t := oneOf(stateless, chains, networks, data, data, runs, members, sharing, sharing, sharing, sharing, objects)
+		t := oneOf(rnd, stateless, chains, networks, data, data, runs, members, sharing, sharing, sharing, sharing, objects)
 		topics = append(topics, t)
 		names = append(names, openings[t]...)
 	}
 	var commands, mishaps []string
 	for _, a := range actions {
-		copies := slices.Repeat([]string{a.name}, a.weight*[]int{0, 1, 1, 3}[rnd.IntN(4)])
+		copies := slices.Repeat([]string{a.name}, a.weight*oneOf(rnd, 0, 1, 1, 3))
 		switch {
 		case a.topic == faults && rnd.IntN(3) > 0:
 			mishaps = append(mishaps, copies...)
@@ -151,15 +152,15 @@ func drawActions(rnd *rand.Rand) (names []string, pace time.Duration) {
 		}
 	}
 	names = append(names, "settle")
-	mishapShare := []float64{0.1, 0.1, 0.2, 0.35, 0.35, 0.8}[rnd.IntN(6)]
+	mishapShare := oneOf(rnd, 0.1, 0.1, 0.2, 0.35, 0.35, 0.8)
 	for range drawnSteps {
 		urn := commands
 		if len(urn) == 0 || rnd.Float64() < mishapShare {
 			urn = mishaps
 		}
 		if len(urn) > 0 {
-			names = append(names, urn[rnd.IntN(len(urn))])
+			names = append(names, oneOf(rnd, urn...))
 		}
 	}
-	return names, []time.Duration{time.Second, 2 * time.Second, 4 * time.Second, 6 * time.Second}[rnd.IntN(4)]
+	return names, oneOf(rnd, time.Second, 2*time.Second, 4*time.Second, 6*time.Second)
 }

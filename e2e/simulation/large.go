@@ -66,7 +66,7 @@ func (l *large) settle(compared []*node) scene {
 	for v := range l.truth().Services() {
 		want, running := int(v.Spec.Replicas), 0
 		if v.Spec.Mode == model.Global {
-			want = len(slices.DeleteFunc(slices.Clone(l.nodes), func(n *node) bool { return !n.on }))
+			want = len(filter(l.nodes, func(n *node) bool { return n.on }))
 		}
 		for t := range l.truth().TasksByService(v.ID) {
 			current := t.Wanted() && t.Spec.ForceUpdate == v.Spec.Task.ForceUpdate

@@ -34,8 +34,8 @@ type managerHost struct {
 	stop   context.CancelFunc
 
 	api      manager.API
-	handlers handlers
-	serving  context.Context // nil until it answers calls
+	handlers map[string]func(*stream) error // by the full names of the methods
+	serving  context.Context                // nil until it answers calls
 }
 
 // raftDisk is the disk with a manager's log.
@@ -58,16 +58,12 @@ func (n *node) manager() *managerHost {
 }
 
 func (d *daemon) startManager() {
-	m := &managerHost{w: d.w, daemon: d, handlers: handlers{}}
-	var err error
-	m.Manager, err = manager.New(manager.Config{
+	m := &managerHost{w: d.w, daemon: d, handlers: map[string]func(*stream) error{}}
+	m.Manager = must(manager.New(manager.Config{
 		Identity: d.identity, DataDir: managerDir, FS: d.raftDisk.files, AdvertiseAddr: d.apiAddr(),
 		Bootstrap: d.bootstrap, JoinVia: func() []string { return d.managerAddrs }, MaxLevel: d.level, TrustedUnderlay: true,
 		PublishTables: d.tablesPublisher(), Logger: d.logger(), Simulator: m,
-	})
-	if err != nil {
-		panic(err)
-	}
+	}))
 	d.host, d.bootstrap = m, nil
 	var ctx context.Context
 	ctx, m.stop = context.WithCancel(d.ctx)

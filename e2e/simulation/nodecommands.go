@@ -25,6 +25,12 @@ func (d *driver) changeAvailability() {
 	d.changeNode(n, func(spec *model.NodeSpec) { spec.Availability = to })
 }
 
+func (w *World) endDrain(n *node) {
+	if n.inState().Spec.Availability != model.AvailabilityActive {
+		w.changeNode(n, func(spec *model.NodeSpec) { spec.Availability = model.AvailabilityActive })
+	}
+}
+
 // changeRole promotes a worker, or demotes a manager.
 func (d *driver) changeRole() {
 	n, role := d.pickNode(), model.RoleManager

@@ -92,12 +92,7 @@ func (n *node) watched() bool {
 // judgesNetworks reports whether all nodes are watched.
 func (w *World) judgesNetworks() bool { return w.programs == nil && w.figures == nil }
 
-func (w *World) watched() []*node {
-	if w.judgesNetworks() {
-		return w.nodes
-	}
-	return slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return !n.watched() })
-}
+func (w *World) watched() []*node { return filter(w.nodes, (*node).watched) }
 
 // ownPart returns what a set says about the node's own tasks.
 func ownPart(set model.AssignmentSet) model.AssignmentSet {

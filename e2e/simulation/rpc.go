@@ -65,11 +65,7 @@ func (r route) NewStream(ctx context.Context, _ *grpc.StreamDesc, method string,
 }
 
 func marshal(m any) []byte {
-	b, err := proto.MarshalOptions{Deterministic: true}.Marshal(m.(proto.Message))
-	if err != nil {
-		panic(err)
-	}
-	return b
+	return must(proto.MarshalOptions{Deterministic: true}.Marshal(m.(proto.Message)))
 }
 
 // open begins a call. request tells it from other calls of the same moment.
@@ -117,9 +113,6 @@ func (r route) connect(c *connection, method string, header metadata.MD, source 
 		go m.handle(method, &stream{ctx: ctx, c: c, own: c.server, source: "server of " + source})
 	})
 }
-
-// handlers has the methods of a server by their full names.
-type handlers map[string]func(*stream) error
 
 // RegisterService implements grpc.ServiceRegistrar.
 func (m *managerHost) RegisterService(desc *grpc.ServiceDesc, impl any) {

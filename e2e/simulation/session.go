@@ -54,15 +54,15 @@ func (d *daemon) runSession() {
 			case <-d.ctx.Done():
 				return
 			case <-d.session.Changed():
-				d.post("has news", func() { d.readSession() })
+				d.post("has news", d.readSession)
 			}
 		}
 	}()
 	d.spawn("session", d.session.Run, func(error) {})
 }
 
-// readSession takes the session's news, and returns them.
-func (d *daemon) readSession() session.Reading {
+// readSession takes the session's current state and assignments.
+func (d *daemon) readSession() {
 	r := d.session.Read()
 	isNew := r.Have && (r.Live != d.live || !d.have || r.Set.Revision != d.assigned.Revision ||
 		r.Set.Cluster.Epoch != d.assigned.Cluster.Epoch)
@@ -75,7 +75,6 @@ func (d *daemon) readSession() session.Reading {
 		d.followAssignedRole()
 	}
 	d.changed()
-	return r
 }
 
 // tell calls the session, and lets it send the message. Otherwise Go's scheduler would decide if two calls share one.
