@@ -115,6 +115,18 @@ func (d *daemon) guard(do func()) func() {
 	}
 }
 
+// afterOnce calls do after a delay, unless isPending says that such a call is already due.
+func (d *daemon) afterOnce(isPending *bool, delay time.Duration, do func()) {
+	if *isPending {
+		return
+	}
+	*isPending = true
+	d.w.after(delay, d.guard(func() {
+		*isPending = false
+		do()
+	}))
+}
+
 // post lets one of the daemon's goroutines call the simulation.
 func (d *daemon) post(what string, do func()) { d.w.post(d.name+" "+what, d.guard(do)) }
 

@@ -23,16 +23,7 @@ type kernel struct {
 }
 
 // changed starts a plan soon, because the assignment set, the gossip or the node's tasks have changed.
-func (d *daemon) changed() {
-	if d.planning {
-		return
-	}
-	d.planning = true
-	d.w.after(max(planAfter, d.paused-d.w.now), d.guard(func() {
-		d.planning = false
-		d.plan()
-	}))
-}
+func (d *daemon) changed() { d.afterOnce(&d.planning, max(planAfter, d.paused-d.w.now), d.plan) }
 
 func (d *daemon) plan() {
 	if !d.have {

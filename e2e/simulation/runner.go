@@ -111,16 +111,11 @@ func newRunner(d *daemon, id model.TaskID) *runner {
 }
 
 func (r *runner) poke() {
-	if r.poked {
-		return
-	}
-	r.poked = true
-	r.d.w.after(0, r.d.guard(func() {
-		r.poked = false
+	r.d.afterOnce(&r.poked, 0, func() {
 		if r.d.runners[r.id] == r {
 			r.step()
 		}
-	}))
+	})
 }
 
 func (r *runner) step() {

@@ -22,12 +22,8 @@ func (d *daemon) reportSwitch() {
 		}
 	}
 	report = report.Bounded()
-	if len(report.NoTunnel) > 0 && !d.retestsSwitch {
-		d.retestsSwitch = true
-		d.w.after(switchRound, d.guard(func() {
-			d.retestsSwitch = false
-			d.reportSwitch()
-		}))
+	if len(report.NoTunnel) > 0 {
+		d.afterOnce(&d.retestsSwitch, switchRound, d.reportSwitch)
 	}
 	if !report.Equal(d.switchReport) {
 		d.switchReport = report
