@@ -127,62 +127,56 @@ func (c *command) removeStack() {
 	}
 }
 
+// storeAndAwait sets the command up to store a change of one service, and to wait for it.
+func (c *command) storeAndAwait(store func(context.Context) (ops.Change, error)) {
+	c.run = func(ctx context.Context) error {
+		changed, err := store(ctx)
+		if err != nil {
+			return err
+		}
+		return c.await(ctx, changed)
+	}
+}
+
 // create makes a service with the stack's label, so that later deploys update it.
 func (c *command) create(r *role, program string) {
 	c.kind, c.args = serviceCreate, r.key+" "+program
 	all := c.s.parse(stackFile{r.key: program}).Services
 	spec := all[slices.IndexFunc(all, func(s compose.Service) bool { return s.Spec.Name == r.name() })].Spec
 	spec.Networks = nil
-	c.run = func(ctx context.Context) error {
+	c.storeAndAwait(func(ctx context.Context) (ops.Change, error) {
 		created, err := c.ops().CreateService(ctx, &spec, func() error {
 			_, err := c.ops().PinTask(ctx, &spec.Task, "")
 			return err
 		})
-		if err != nil {
-			return err
-		}
-		return c.await(ctx, ops.Change{Service: created})
-	}
+		return ops.Change{Service: created}, err
+	})
 }
 
 func (c *command) update(r *role, program string) {
 	c.kind, c.args = serviceUpdate, r.key+" "+program
-	c.run = func(ctx context.Context) error {
-		changed, err := c.ops().ChangeRelease(ctx, r.name(), func(spec *model.ServiceSpec) error {
+	c.storeAndAwait(func(ctx context.Context) (ops.Change, error) {
+		return c.ops().ChangeRelease(ctx, r.name(), func(spec *model.ServiceSpec) error {
 			spec.Task.Env = slices.Clone(spec.Task.Env)
 			spec.Task.Env[slices.Index(spec.Task.Env, envProgram+buildOf(spec.Task).program)] = envProgram + program
 			return nil
 		})
-		if err != nil {
-			return err
-		}
-		return c.await(ctx, changed)
-	}
+	})
 }
 
 func (c *command) scale(r *role, replicas uint32) {
 	c.kind, c.args = serviceScale, fmt.Sprint(r.key, "=", replicas)
-	c.run = func(ctx context.Context) error {
-		changed, err := c.ops().ChangeService(ctx, r.name(), func(spec *model.ServiceSpec) error {
+	c.storeAndAwait(func(ctx context.Context) (ops.Change, error) {
+		return c.ops().ChangeService(ctx, r.name(), func(spec *model.ServiceSpec) error {
 			spec.Replicas = replicas
 			return nil
 		})
-		if err != nil {
-			return err
-		}
-		return c.await(ctx, changed)
-	}
+	})
 }
 
 func (c *command) rollBack(r *role) {
 	c.kind, c.args = serviceRollback, r.key
-	c.run = func(ctx context.Context) error {
-		restored, err := c.ops().RollBackService(ctx, r.name())
-		if err != nil {
-			return err
-		}
-		return c.await(ctx, restored)
-	}
+	c.storeAndAwait(func(ctx context.Context) (ops.Change, error) { return c.ops().RollBackService(ctx, r.name()) })
 }
 
 func (c *command) putSecret() {

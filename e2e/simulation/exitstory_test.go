@@ -223,7 +223,12 @@ func (s *story) start(c *command) {
 	c.began, c.before, c.cancel = s.now, s.truth(), cancel
 	go func() {
 		err := c.run(ctx)
-		s.post(fmt.Sprint("command ", c.number), func() { s.judge(c, err) })
+		s.post(fmt.Sprint("command ", c.number), func() {
+			s.observe()
+			s.running = filter(s.running, func(other *command) bool { return other != c })
+			cancel()
+			c.judge(err)
+		})
 	}()
 	s.runUntil(2*shortStep, func() bool { return c.hasResolved })
 	s.breakRegistry() // the tag is resolved, and no node has pulled it yet
@@ -235,15 +240,17 @@ func (c *command) interrupt() {
 	c.cancel()
 }
 
+// pass advances the time, and records the state of workloads and nodes after each shortStep.
 func (s *story) pass(d time.Duration) {
 	for end := s.now + d; s.now < end; {
-		s.step(min(shortStep, end-s.now))
+		s.run(min(shortStep, end-s.now))
+		s.observe()
 	}
 }
 
 func (s *story) finishCommands() {
 	for len(s.running) > 0 {
-		s.step(shortStep)
+		s.pass(shortStep)
 		for _, c := range s.running {
 			awaitsStops := c.kind == stackRemove || c.kind == nodeDrain
 			if awaitsStops && s.now-c.began > longJob {
@@ -267,11 +274,6 @@ func (s *story) endLongJobs() {
 	}
 }
 
-func (s *story) step(d time.Duration) {
-	s.run(d)
-	s.observe()
-}
-
 func (s *story) observe() {
 	s.programs.recordEnds()
 	for _, n := range s.nodes {
@@ -279,14 +281,6 @@ func (s *story) observe() {
 			s.away[n] = s.now
 		}
 	}
-}
-
-// judge takes the result of a command.
-func (s *story) judge(c *command, err error) {
-	s.observe()
-	s.running = filter(s.running, func(other *command) bool { return other != c })
-	c.cancel()
-	c.judge(err)
 }
 
 // noteTasks adds the managers' view to the report of a failure.
