@@ -40,10 +40,11 @@ func (w *World) look() {
 	w.after(lookEvery, w.look)
 }
 
-// isDueForLook reports whether a node has changed since the last look at it, or that is a while ago.
+// isDueForLook reports whether the node's kernel has changed since the last look at it, or that look is long ago.
 func (d *daemon) isDueForLook() bool {
 	age := d.w.now - d.looked
-	return age >= nameDelay || age >= 2*lookEvery && d.kernel.at > d.looked
+	hasChanged := d.kernel.at > d.looked && age >= 2*lookEvery
+	return hasChanged || age >= nameDelay
 }
 
 // some returns all that a check could look at, but in a large cluster only a few in a row, from a random place on.
@@ -89,7 +90,8 @@ func (d *daemon) lookAt(s model.Service) {
 	// was down has none, and is being replaced.
 	living = slices.DeleteFunc(d.living(s.ID, d.kernel.set), func(a alive) bool {
 		t, _ := d.w.truth().Task(a.ep.Task)
-		return (d.kernel.set.TablesRevision != 0 || t.Displaced) && !a.ep.DefaultRoute
+		mayLackRoute := d.kernel.set.TablesRevision != 0 || t.Displaced
+		return mayLackRoute && !a.ep.DefaultRoute
 	})
 	// A restore may bring back a removed service. Its ports follow the plan with the kernel's next pass.
 	isBeingRestored := d.kernel.set.Services[s.ID].Removing
@@ -101,7 +103,8 @@ func (d *daemon) lookAt(s model.Service) {
 			continue
 		}
 		answers := func(b ingress.Backend) bool { return d.answers(s.ID, b.Addr, d.kernel.set) }
-		if len(p.Backends) == 0 || settled && !slices.ContainsFunc(p.Backends, answers) {
+		staysUnanswered := settled && !slices.ContainsFunc(p.Backends, answers)
+		if len(p.Backends) == 0 || staysUnanswered {
 			d.w.fail("%s: port %d leads to %v, and %s runs and is reached", d.name, p.Published, p.Backends, living[0].task)
 		}
 	}
@@ -113,14 +116,16 @@ func (d *daemon) settled() bool {
 		return false
 	}
 	followsTables := d.planned.TablesRevision != 0 || d.kernel.set.TablesRevision != 0
-	if followsTables && d.w.now < d.gossip.stalledUntil { // it has no other source of news
+	if followsTables && d.w.now < d.gossip.stalledUntil { // without a session, it cannot learn of changes sooner
 		return false
 	}
 	for _, n := range d.w.nodes {
 		if n != d.node && d.w.now-d.w.link(d.node, n).since < steady {
 			return false
 		}
-		if n.daemon == nil && n.on || n.daemon != nil && d.w.now-n.daemon.since < steady {
+		lacksDaemon := n.on && n.daemon == nil
+		hasNewDaemon := n.daemon != nil && d.w.now-n.daemon.since < steady
+		if lacksDaemon || hasNewDaemon {
 			return false
 		}
 	}

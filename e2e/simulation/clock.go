@@ -39,7 +39,7 @@ type clock struct {
 	posted  chan struct{}
 }
 
-// onlyForOrder begins the part of a source that does not seed the delays.
+// onlyForOrder splits the source of an output. The text after it orders the outputs, but does not seed their delays.
 const onlyForOrder = "\x00"
 
 // output is something that a goroutine of the product has done.
@@ -113,10 +113,10 @@ func (c *clock) takeOutputs() {
 // run advances the time by d. An event must not call it.
 func (c *clock) run(d time.Duration) { c.runUntil(d, func() bool { return false }) }
 
-// runUntil advances the time until done returns true, by most at most. It reports whether done has.
+// runUntil advances the time until done returns true, or the duration most has passed. It returns the last result of done.
 func (c *clock) runUntil(most time.Duration, done func() bool) bool {
 	end := c.now + most
-	defer c.noise.Seed(c.seed, c.rnd.Uint64()) // for the caller
+	defer c.noise.Seed(c.seed, c.rnd.Uint64()) // the caller's next draws must not depend on the last event
 	for c.takeOutputs(); !done(); c.takeOutputs() {
 		switch e, isQueued := c.queue.Min(); {
 		case isQueued && e.at <= c.now:

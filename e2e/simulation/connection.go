@@ -14,7 +14,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 )
 
-// These stand for TCP.
+// These delays model TCP.
 const (
 	retransmitWithin = 400 * time.Millisecond
 	// Keepalives end a connection whose packets do not arrive.
@@ -31,7 +31,7 @@ var (
 type connection struct {
 	w              *World
 	client, server *end
-	interruptions  int // odd while no packet arrives
+	interruptions  int // counts their beginnings and their ends, so it is odd during one
 }
 
 // end is one side of a connection.
@@ -48,7 +48,7 @@ type end struct {
 	ready    chan struct{}
 }
 
-// packet has all that was sent at one moment, so that the number of messages does not change the random delays.
+// packet has all messages that were sent at one moment, so that the number of messages does not change the random delays.
 type packet struct {
 	sent, arrives time.Duration
 	contents      []func()
@@ -164,10 +164,10 @@ func (c *connection) hangUp(e *end, err error) {
 	e.close(errReset)
 }
 
-// relink handles a change of the way between both ends.
+// relink retransmits the waiting packets if an interruption has ended. If one has begun, it starts the keepalive timeout.
 func (c *connection) relink() {
-	wasInterrupted := c.interruptions%2 == 1
-	if c.passes() != wasInterrupted {
+	wasInterrupted, isInterrupted := c.interruptions%2 == 1, !c.passes()
+	if isInterrupted == wasInterrupted {
 		return
 	}
 	c.interruptions++
@@ -187,7 +187,7 @@ func (c *connection) relink() {
 	})
 }
 
-// track adds a new connection to those that changes of the links affect.
+// track registers a new connection, so that changes of the links affect it.
 func (w *World) track(c *connection) {
 	if len(w.connections) == cap(w.connections) {
 		w.connections = slices.DeleteFunc(w.connections, (*connection).isOver)

@@ -25,7 +25,7 @@ func TestExitStatusesAreTrue(t *testing.T) {
 	tellStories(t, fullStories, seeds.Take(t, count))
 }
 
-// These seeds have failed. The commands of a story depend little on the world, so they still draw much the same.
+// These seeds have failed. A story draws its commands from its own source, so product changes hardly affect them.
 func TestExitStatusesThatWereWrong(t *testing.T) {
 	tellStories(t, fullStories, []uint64{
 		// These catch three bugs in the definition of done. If the stories change, look for new seeds.

@@ -25,14 +25,14 @@ type figures struct {
 	batchBytes int  // of the batches in all messages so far
 }
 
-// change is a new state of an endpoint's row, or the managers' word that a task is no longer to run.
+// change is a new state of an endpoint's row, or the managers' decision to stop a task.
 type change struct {
 	endpoint model.EndpointID
 	state    gossip.EndpointState
 	stopped  model.TaskID
 }
 
-// spread is the way of a change to the nodes that have its network.
+// spread measures how long a change takes to reach the nodes that have its network.
 type spread struct {
 	began time.Duration
 	took  time.Duration // until the last of them had it in its plan
@@ -64,7 +64,7 @@ func (f *figures) committed(now time.Duration, all []state.Change) {
 	}
 }
 
-// told takes a set from the managers, before the daemon does.
+// told notes the stops that are new in a set from the managers. It must be called before the daemon adopts that set.
 func (f *figures) told(d *daemon, set model.AssignmentSet) {
 	if f == nil || sameMap(set.Endpoints, d.assigned.Endpoints) {
 		return
@@ -85,8 +85,8 @@ func (f *figures) planned(d *daemon, last *changes.Step) {
 	if last == nil {
 		last = &changes.Step{}
 	}
-	if last.Set.Revision != is.Set.Revision ||
-		!sameMap(last.View.Nodes, is.View.Nodes) && !maps.Equal(last.View.Nodes, is.View.Nodes) {
+	hasSameNodes := sameMap(last.View.Nodes, is.View.Nodes) || maps.Equal(last.View.Nodes, is.View.Nodes)
+	if last.Set.Revision != is.Set.Revision || !hasSameNodes {
 		f.stirred = now
 	}
 	if !sameMap(last.Set.Networks, is.Set.Networks) {

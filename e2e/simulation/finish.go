@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/swarmnet/swarmnet/agent/executor"
 	"github.com/swarmnet/swarmnet/internal/version"
 	"github.com/swarmnet/swarmnet/manager/orchestrator"
 	"github.com/swarmnet/swarmnet/model"
@@ -58,7 +57,8 @@ func (w *World) connected(n *node) bool {
 // makeUsable ends a node's drain, and gives it the newest version and the driver that its tasks may need.
 func (d *driver) makeUsable(n *node) {
 	d.endDrain(n)
-	if n.level < version.FeatureLevel || d.hasDevices && n.devices == nil {
+	lacksDriver := d.hasDevices && n.devices == nil
+	if n.level < version.FeatureLevel || lacksDriver {
 		n.level = version.FeatureLevel
 		if d.hasDevices {
 			n.devices = []string{gpu}
@@ -142,15 +142,17 @@ func (w *World) checkTasks() error {
 	for t := range w.truth().Tasks() {
 		n := w.byID[t.Node]
 		isDue := t.Desired == model.DesireRunning && n != nil && n.id == t.Node && !t.Standalone()
-		if isDue && t.Status.State < model.TaskRunning || t.Spec.RunOf != nil && !t.Status.State.Terminal() {
+		isLate := isDue && t.Status.State < model.TaskRunning
+		isUnfinishedRun := t.Spec.RunOf != nil && !t.Status.State.Terminal()
+		if isLate || isUnfinishedRun {
 			return fmt.Errorf("%s is %s: %s", t.SlotName(), t.Status.State, t.Status.Message)
 		}
 	}
 	for _, n := range w.nodes {
-		for _, id := range sorted(n.loads) {
-			t, _ := w.truth().Task(id)
-			if n.on && n.loads[id].status.Phase < executor.Ended && (t.Node != n.id || t.Status.State != model.TaskRunning) {
-				return fmt.Errorf("%s runs on %s, and the managers know of %s", n.loads[id].task.SlotName(), n.name, t)
+		for _, l := range n.running() {
+			t, _ := w.truth().Task(l.task.ID)
+			if t.Node != n.id || t.Status.State != model.TaskRunning {
+				return fmt.Errorf("%s runs on %s, and the managers know of %s", l.task.SlotName(), n.name, t)
 			}
 		}
 	}

@@ -50,7 +50,7 @@ func (l *large) service(spec model.ServiceSpec) state.Command {
 	return state.CreateService{Service: model.Service{ID: model.ServiceID(l.id()), Spec: spec}}
 }
 
-// settle waits for the end of all changes. It then compares nodes with the computation from nothing.
+// settle waits for the end of all changes. It then checks the tasks, and compares the given nodes with the managers' state.
 func (l *large) settle(compared []*node) scene {
 	began, f := l.now, l.figures
 	for f.stirred = l.now; l.now-f.stirred < calm && len(l.failures) == 0; l.run(time.Second) {
@@ -86,7 +86,7 @@ func (l *large) settle(compared []*node) scene {
 // sample returns the watched nodes and a few others. Comparing all takes as long as a scene.
 func (l *large) sample() []*node { return slices.Concat(l.watched(), some(l.World, l.nodes)) }
 
-// gather lets all workers come at once.
+// gather forms the cluster, in which all workers start at once.
 func (l *large) gather() scene {
 	l.form()
 	s := l.settle(l.sample())

@@ -63,7 +63,10 @@ func playScenes(t *testing.T, l *large) {
 		if len(l.failures) > 0 {
 			l.abort("that was in the scene: %s", c.name)
 		}
-		if c.took > 0 && s.took > c.took || c.known > 0 && (s.known > c.known || s.changes == 0) {
+		settlesLate := c.took > 0 && s.took > c.took
+		spreadsInTime := s.known <= c.known && s.changes > 0
+		spreadsLate := c.known > 0 && !spreadsInTime
+		if settlesLate || spreadsLate {
 			t.Errorf("%s: the goals are %v until all is right, and %v until a change is known", c.name, c.took, c.known)
 		}
 	}

@@ -97,7 +97,8 @@ func (w *World) checkWhole(e entry) {
 func (w *World) checkLoss(n *node, is model.Node) {
 	const aftermath = 30 * time.Second
 	recent := filter(w.faults, func(f *fault) bool { return f.isActive() || f.ended > w.now-aftermath })
-	isSpared := len(recent) == 0 || len(recent) == 1 && recent[0].victim != nil && recent[0].victim != n
+	onlyAnotherFailed := len(recent) == 1 && recent[0].victim != nil && recent[0].victim != n
+	isSpared := len(recent) == 0 || onlyAnotherFailed
 	if isSpared && n.id == is.ID && n.daemon != nil && w.now-n.daemon.since > aftermath {
 		w.fail("%s is marked as down, and only other nodes have failed", n.name)
 	}

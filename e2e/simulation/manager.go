@@ -96,6 +96,9 @@ func (m *managerHost) Serve(ctx context.Context, api manager.API) {
 	<-ctx.Done()
 }
 
+// isServing reports whether the manager answers calls. It may be nil.
+func (m *managerHost) isServing() bool { return m != nil && m.serving != nil && m.serving.Err() == nil }
+
 func (m *managerHost) DialOptions() []grpc.DialOption { return m.daemon.dialOptions() }
 
 func (m *managerHost) ReadClock() logclock.Reading {
@@ -120,7 +123,7 @@ func (m *managerHost) ConfigureRaft(cfg *raftnode.Config) {
 	}
 }
 
-// awaitTurn blocks a goroutine of the manager until schedule has let its argument be called.
+// awaitTurn blocks a goroutine of the manager until grant is called. schedule decides when that happens.
 func (m *managerHost) awaitTurn(ctx context.Context, source string, schedule func(grant func())) {
 	turn := make(chan struct{})
 	grant := m.daemon.guard(func() {
@@ -168,7 +171,7 @@ func (m *managerHost) Applied(index uint64, b state.Batch, results []state.Resul
 // managers returns the nodes whose managers run in the cluster's current epoch.
 func (w *World) managers() (all []*node) {
 	for _, n := range w.nodes {
-		if m := n.manager(); m != nil && m.serving != nil && m.serving.Err() == nil && epochOf(m.View()) == epochOf(w.truth()) {
+		if m := n.manager(); m.isServing() && epochOf(m.View()) == epochOf(w.truth()) {
 			all = append(all, n)
 		}
 	}

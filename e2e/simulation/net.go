@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// link is the way from one machine to another.
+// link is the network path from one machine to another.
 type link struct {
 	up    bool          // packets arrive, in both directions
 	since time.Duration // time of the last change of up
@@ -19,7 +19,10 @@ type link struct {
 func (w *World) link(a, b *node) *link { return &w.links[a.at][b.at] }
 
 // reaches reports whether packets from one machine arrive at the other.
-func (w *World) reaches(a, b *node) bool { return a == b && a.on || w.link(a, b).up }
+func (w *World) reaches(a, b *node) bool {
+	isLoopback := a == b && a.on
+	return isLoopback || w.link(a, b).up
+}
 
 // talks reports whether both daemons run and can reach each other.
 func (w *World) talks(a, b *node) bool {

@@ -17,7 +17,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// This file stands for a daemon's membership in its cluster: see cmd/internal/daemon.
+// This file models how a daemon joins its cluster and changes its role. The real code is in cmd/internal/daemon.
 
 const renewalRetry, renewalTimeout = 500 * time.Millisecond, 5 * time.Second
 
@@ -89,8 +89,10 @@ func (d *daemon) followRole() {
 	case d.host != nil && role != model.RoleManager:
 		d.host.stop()
 	}
-	lacksRoot := d.live && (stage != d.identity.RootStage() || stage != d.assigned.Nodes[d.id].RootStage)
-	if d.isRenewing || role == d.wantedRole && !lacksRoot {
+	hasCurrentRoot := stage == d.identity.RootStage() && stage == d.assigned.Nodes[d.id].RootStage
+	lacksRoot := d.live && !hasCurrentRoot
+	needsRenewal := role != d.wantedRole || lacksRoot
+	if d.isRenewing || !needsRenewal {
 		return
 	}
 	d.isRenewing = true

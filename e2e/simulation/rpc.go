@@ -28,7 +28,7 @@ type route struct {
 	as ca.Peer
 }
 
-// dialOptions make a real ClientConn use a route. It then stays idle.
+// dialOptions divert all calls of a real ClientConn to a route, so that it never dials.
 func (d *daemon) dialOptions() []grpc.DialOption {
 	to := func(conn *grpc.ClientConn) route {
 		return route{w: d.w, from: d, addr: conn.Target()[len(passthrough):]}
@@ -68,7 +68,7 @@ func marshal(m any) []byte {
 	return must(proto.MarshalOptions{Deterministic: true}.Marshal(m.(proto.Message)))
 }
 
-// open begins a call. request tells it from other calls of the same moment.
+// open begins a call. The encoded request orders the calls that begin at the same moment.
 func (r route) open(ctx context.Context, method string, request []byte) *stream {
 	c := &connection{w: r.w, client: newEnd(), server: newEnd()}
 	from := "user"
@@ -90,7 +90,8 @@ func (r route) connect(c *connection, method string, header metadata.MD, source 
 	if r.addr == "" {
 		c.server.n = r.w.someManager()
 	}
-	if c.server.n == nil || r.from != nil && r.from.hasEnded() {
+	callerHasEnded := r.from != nil && r.from.hasEnded()
+	if c.server.n == nil || callerHasEnded {
 		c.client.close(errRefused)
 		return
 	}
@@ -103,7 +104,7 @@ func (r route) connect(c *connection, method string, header metadata.MD, source 
 	r.w.track(c)
 	c.send(c.client, func() {
 		m := c.server.n.manager()
-		if m == nil || m.serving == nil || m.serving.Err() != nil {
+		if !m.isServing() {
 			c.hangUp(c.server, errRefused)
 			return
 		}
@@ -158,7 +159,8 @@ func (m *managerHost) handle(method string, s *stream) {
 	m.w.post(s.source, func() { s.c.hangUp(s.own, err) })
 }
 
-// stream is an end for its goroutines. It implements grpc.ClientStream and grpc.ServerStream, without headers.
+// stream gives the product's goroutines access to one end of a connection.
+// It implements grpc.ClientStream and grpc.ServerStream, without headers.
 type stream struct {
 	ctx    context.Context
 	c      *connection
@@ -176,7 +178,8 @@ func (s *stream) CloseSend() error {
 }
 
 func (s *stream) send(message []byte, last error) error {
-	if s.ctx.Err() != nil || s.own == s.c.client && s.own.hasEnded() {
+	serverHasEnded := s.own == s.c.client && s.own.hasEnded()
+	if s.ctx.Err() != nil || serverHasEnded {
 		return io.EOF
 	}
 	to := s.c.other(s.own)

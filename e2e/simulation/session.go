@@ -64,8 +64,9 @@ func (d *daemon) runSession() {
 // readSession takes the session's current state and assignments.
 func (d *daemon) readSession() {
 	r := d.session.Read()
-	isNew := r.Have && (r.Live != d.live || !d.have || r.Set.Revision != d.assigned.Revision ||
-		r.Set.Cluster.Epoch != d.assigned.Cluster.Epoch)
+	isSameSet := d.have && r.Set.Revision == d.assigned.Revision && r.Set.Cluster.Epoch == d.assigned.Cluster.Epoch
+	isSame := isSameSet && r.Live == d.live
+	isNew := r.Have && !isSame
 	d.w.figures.told(d, r.Set)
 	d.assigned, d.have, d.live, d.epoch, d.peer = r.Set, r.Have, r.Live, r.Epoch, d.w.byAddr[r.Manager]
 	if isNew && r.Live {

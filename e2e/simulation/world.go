@@ -57,7 +57,7 @@ type World struct {
 	links       [][]link
 	connections []*connection
 	faults      []*fault      // all so far
-	bulk        bool          // see together
+	bulk        bool          // relink does nothing until the end of together
 	regroups    bool          // memberships is about to run
 	relinked    time.Duration // time when a link, a machine or a daemon last changed
 	ended       time.Duration // time when a workload last ended
@@ -65,7 +65,7 @@ type World struct {
 
 	admin      user
 	api        pb.ControlClient // of admin
-	requests   int              // counts the user's
+	requests   int              // the number of request ids so far
 	isAwaiting bool             // the user waits for an answer
 
 	data             dataChecks
