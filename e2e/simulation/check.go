@@ -146,7 +146,7 @@ func (d *daemon) living(id model.ServiceID, set model.AssignmentSet) []alive {
 			continue
 		}
 		on := d.w.byID[ep.Node]
-		if on.daemon == nil || !d.w.reaches(d.node, on) || d.w.now-d.w.link(d.node, on).since < nameDelay || d.w.now-on.daemon.since < nameDelay {
+		if on.daemon == nil || !d.w.reaches(d.node, on) || d.w.now-max(d.w.link(d.node, on).since, on.daemon.since) < nameDelay {
 			continue
 		}
 		r := on.daemon.runners[ep.Task]

@@ -13,7 +13,7 @@ import (
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
 
-// changeNetwork turns one setting of a network over, or the encryption of all. An earlier change may be under way.
+// changeNetwork toggles one setting of a network, or the encryption of all. An earlier change may be under way.
 func (d *driver) changeNetwork() {
 	ingress, _ := d.truth().IngressNetwork()
 	n := d.pickNetwork(append(d.overlays(), ingress))
@@ -110,11 +110,16 @@ func (w *World) checkProtection(n *node) {
 			if p.revision > max(n.kernel.set.Revision, n.kernel.set.TablesRevision) {
 				break
 			}
-			mayBePlain = !p.encrypted || mayBePlain && !p.settled
-			mayBeOpen = !p.internal || mayBeOpen && !p.settled
+			if p.settled { // the earlier settings excuse nothing any more
+				mayBePlain, mayBeOpen = false, false
+			}
+			mayBePlain = mayBePlain || !p.encrypted
+			mayBeOpen = mayBeOpen || !p.internal
 		}
 		name := n.kernel.set.Networks[id]
-		if !applied.Encrypted && !mayBePlain || !isClosed(applied) && !mayBeOpen {
+		isWronglyPlain := !applied.Encrypted && !mayBePlain
+		isWronglyOpen := !isClosed(applied) && !mayBeOpen
+		if isWronglyPlain || isWronglyOpen {
 			w.fail("%s protects %s less than both before and after", n.name, name)
 		}
 		for _, peer := range w.nodes {
@@ -154,7 +159,8 @@ func endpointsFit(s *state.State, t model.Task) error {
 	hasRoute, needsRoute := false, len(v.Ports) > 0
 	for e := range s.EndpointsByTask(t.ID) {
 		n, _ := s.Network(e.Network)
-		if len(e.Addrs) != len(n.Families()) || e.DefaultRoute && !n.HasGateway() {
+		routesWithoutGateway := e.DefaultRoute && !n.HasGateway()
+		if len(e.Addrs) != len(n.Families()) || routesWithoutGateway {
 			return fmt.Errorf("%s does not fit %s; default route: %t", e, n, e.DefaultRoute)
 		}
 		hasRoute, needsRoute = hasRoute || e.DefaultRoute, needsRoute || n.HasGateway()
