@@ -1,14 +1,17 @@
 package simulation
 
 import (
-	"container/heap"
 	"hash/crc32"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
+	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
+
+	"github.com/tidwall/btree"
 
 	"github.com/swarmnet/swarmnet/internal/timing/pulse"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
@@ -20,14 +23,13 @@ import (
 // in the order of events. Each event and each output has its own seed for rnd. So a message that a goroutine sends only
 // sometimes, as it ends, changes nothing else.
 type clock struct {
-	seed uint64
-	// seedCrypto seeds crypto/rand, from which the product takes its ids, its keys and the timeouts of elections.
-	seedCrypto func(uint64)
+	t          *testing.T
+	seed       uint64
 	noise      *rand.PCG // the source of rnd
 	rnd        *rand.Rand
 	began      time.Time
 	now        time.Duration // since began
-	queue      events
+	queue      *btree.BTreeG[event]
 	serial     uint64
 	timer      *time.Timer
 	hadOutputs bool // since the last sleep
@@ -37,7 +39,7 @@ type clock struct {
 	posted  chan struct{}
 }
 
-// onlyForOrder begins the part of a source that does not seed the delays.
+// onlyForOrder splits the source of an output. The text after it orders the outputs, but does not seed their delays.
 const onlyForOrder = "\x00"
 
 // output is something that a goroutine of the product has done.
@@ -53,27 +55,21 @@ type event struct {
 	do     func()
 }
 
-type events []event
-
-func (e events) Len() int { return len(e) }
-func (e events) Less(i, j int) bool {
-	return e[i].at < e[j].at || e[i].at == e[j].at && e[i].serial < e[j].serial
-}
-func (e events) Swap(i, j int) { e[i], e[j] = e[j], e[i] }
-func (e *events) Push(x any)   { *e = append(*e, x.(event)) }
-func (e *events) Pop() any {
-	old := *e
-	last := old[len(old)-1]
-	old[len(old)-1].do = nil
-	*e = old[:len(old)-1]
-	return last
+func (e event) isBefore(other event) bool {
+	if e.at == other.at {
+		return e.serial < other.serial
+	}
+	return e.at < other.at
 }
 
-func newClock(seed uint64, seedCrypto func(uint64)) *clock {
+// newClock also seeds crypto/rand, from which the product takes its ids, its keys and the timeouts of elections.
+func newClock(t *testing.T, seed uint64) *clock {
+	cryptotest.SetGlobalRandom(t, seed)
 	pulse.Join() // otherwise the phase of the product's timers would depend on the start of the process
 	noise := rand.NewPCG(seed, 0)
 	return &clock{
-		seed: seed, seedCrypto: seedCrypto, noise: noise, rnd: rand.New(noise),
+		t: t, seed: seed, noise: noise, rnd: rand.New(noise),
+		queue: btree.NewBTreeGOptions(event.isBefore, btree.Options{NoLocks: true}),
 		began: time.Now(), timer: time.NewTimer(0), posted: make(chan struct{}, 1),
 	}
 }
@@ -82,14 +78,7 @@ func (c *clock) time() time.Time { return c.began.Add(c.now) }
 
 func (c *clock) after(d time.Duration, do func()) {
 	c.serial++
-	heap.Push(&c.queue, event{at: c.now + d, serial: c.serial, seed: c.rnd.Uint64(), do: do})
-}
-
-// every calls do in each period d. The first call is at a random time within the first period.
-func (c *clock) every(d time.Duration, do func()) {
-	var again func()
-	again = func() { do(); c.after(d, again) }
-	c.after(c.between(0, d), again)
+	c.queue.Set(event{at: c.now + d, serial: c.serial, seed: c.rnd.Uint64(), do: do})
 }
 
 // between returns a random duration.
@@ -124,24 +113,22 @@ func (c *clock) takeOutputs() {
 // run advances the time by d. An event must not call it.
 func (c *clock) run(d time.Duration) { c.runUntil(d, func() bool { return false }) }
 
-// runUntil advances the time until done returns true, by most at most. It reports whether done has.
+// runUntil advances the time until done returns true, or the duration most has passed. It returns the last result of done.
 func (c *clock) runUntil(most time.Duration, done func() bool) bool {
 	end := c.now + most
-	defer c.noise.Seed(c.seed, c.rnd.Uint64()) // for the caller
+	defer c.noise.Seed(c.seed, c.rnd.Uint64()) // the caller's next draws must not depend on the last event
 	for c.takeOutputs(); !done(); c.takeOutputs() {
-		next := end
-		if len(c.queue) > 0 {
-			next = min(end, c.queue[0].at)
-		}
-		switch {
-		case len(c.queue) > 0 && c.queue[0].at <= c.now:
-			e := heap.Pop(&c.queue).(event)
+		switch e, isQueued := c.queue.Min(); {
+		case isQueued && e.at <= c.now:
+			c.queue.PopMin()
 			c.noise.Seed(c.seed, e.seed)
 			e.do()
 		case c.now >= end:
 			return false
+		case isQueued && e.at < end:
+			c.sleep(e.at - c.now)
 		default:
-			c.sleep(next - c.now)
+			c.sleep(end - c.now)
 		}
 	}
 	return true
@@ -151,7 +138,7 @@ func (c *clock) runUntil(most time.Duration, done func() bool) bool {
 func (c *clock) sleep(d time.Duration) {
 	if c.hadOutputs { // otherwise the product has hardly drawn anything, and seeding is slow
 		c.hadOutputs = false
-		c.seedCrypto(c.seed<<40 ^ uint64(c.now))
+		cryptotest.SetGlobalRandom(c.t, c.seed<<40^uint64(c.now))
 	}
 	c.timer.Reset(d)
 	select {

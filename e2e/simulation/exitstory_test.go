@@ -47,16 +47,10 @@ type story struct {
 	away    map[*node]time.Duration // when it was last seen down or drained
 }
 
-func newStory(b Bubble, seed uint64, dir string, kind storyKind) *story {
-	settings := defaultSettings()
-	settings.tables, settings.latency = false, 5*time.Millisecond
-	if seed%3 == 2 {
-		settings.skew = time.Hour
-	}
-	w := newWorld(b, seed, settings)
+func newStory(w *World, dir string, kind storyKind) *story {
 	w.programs = &programs{w: w, pulls: map[model.TaskID]error{}, images: map[[2]string]time.Duration{}}
 	s := &story{
-		World: w, draw: rand.New(rand.NewPCG(seed, 0)), dir: dir, away: map[*node]time.Duration{},
+		World: w, draw: rand.New(rand.NewPCG(w.seed, 0)), dir: dir, away: map[*node]time.Duration{},
 		submissions: map[model.ServiceID][]uint64{}, kind: kind,
 	}
 	s.roles = drawRoles(s.draw)
@@ -137,9 +131,7 @@ func (s *story) restoreNodes() {
 			s.note("%s returns", n.name)
 			n.powerOn()
 		}
-		if n.inState().Spec.Availability != model.AvailabilityActive {
-			s.changeNode(n, func(spec *model.NodeSpec) { spec.Availability = model.AvailabilityActive })
-		}
+		s.endDrain(n)
 	}
 }
 
@@ -231,7 +223,12 @@ func (s *story) start(c *command) {
 	c.began, c.before, c.cancel = s.now, s.truth(), cancel
 	go func() {
 		err := c.run(ctx)
-		s.post(fmt.Sprint("command ", c.number), func() { s.judge(c, err) })
+		s.post(fmt.Sprint("command ", c.number), func() {
+			s.observe()
+			s.running = filter(s.running, func(other *command) bool { return other != c })
+			cancel()
+			c.judge(err)
+		})
 	}()
 	s.runUntil(2*shortStep, func() bool { return c.hasResolved })
 	s.breakRegistry() // the tag is resolved, and no node has pulled it yet
@@ -243,15 +240,17 @@ func (c *command) interrupt() {
 	c.cancel()
 }
 
+// pass advances the time, and records the state of workloads and nodes after each shortStep.
 func (s *story) pass(d time.Duration) {
 	for end := s.now + d; s.now < end; {
-		s.step(min(shortStep, end-s.now))
+		s.run(min(shortStep, end-s.now))
+		s.observe()
 	}
 }
 
 func (s *story) finishCommands() {
 	for len(s.running) > 0 {
-		s.step(shortStep)
+		s.pass(shortStep)
 		for _, c := range s.running {
 			awaitsStops := c.kind == stackRemove || c.kind == nodeDrain
 			if awaitsStops && s.now-c.began > longJob {
@@ -267,17 +266,12 @@ func (s *story) finishCommands() {
 
 func (s *story) endLongJobs() {
 	for _, n := range s.nodes {
-		for _, id := range sorted(n.loads) {
-			if l := n.loads[id]; l.there() && l.status.Stopping {
+		for _, l := range n.running() {
+			if l.status.Stopping {
 				l.end(0)
 			}
 		}
 	}
-}
-
-func (s *story) step(d time.Duration) {
-	s.run(d)
-	s.observe()
 }
 
 func (s *story) observe() {
@@ -287,14 +281,6 @@ func (s *story) observe() {
 			s.away[n] = s.now
 		}
 	}
-}
-
-// judge takes the result of a command.
-func (s *story) judge(c *command, err error) {
-	s.observe()
-	s.running = filter(s.running, func(other *command) bool { return other != c })
-	c.cancel()
-	c.judge(err)
 }
 
 // noteTasks adds the managers' view to the report of a failure.

@@ -36,15 +36,6 @@ type large struct {
 	ids int
 }
 
-func newLarge(b Bubble, seed uint64, nodes int, withTables bool) *large {
-	s := defaultSettings()
-	s.workerCount, s.tables, s.loss = nodes-s.managerCount, withTables, 0.01
-	s.spec.MemoryBudget = 2 << 30
-	l := &large{World: newWorld(b, seed, s)}
-	l.figures = newFigures()
-	return l
-}
-
 func (l *large) id() string {
 	l.ids++
 	return model.DeriveID("large", fmt.Sprint(l.ids))
@@ -59,7 +50,7 @@ func (l *large) service(spec model.ServiceSpec) state.Command {
 	return state.CreateService{Service: model.Service{ID: model.ServiceID(l.id()), Spec: spec}}
 }
 
-// settle waits for the end of all changes. It then compares nodes with the computation from nothing.
+// settle waits for the end of all changes. It then checks the tasks, and compares the given nodes with the managers' state.
 func (l *large) settle(compared []*node) scene {
 	began, f := l.now, l.figures
 	for f.stirred = l.now; l.now-f.stirred < calm && len(l.failures) == 0; l.run(time.Second) {
@@ -75,7 +66,7 @@ func (l *large) settle(compared []*node) scene {
 	for v := range l.truth().Services() {
 		want, running := int(v.Spec.Replicas), 0
 		if v.Spec.Mode == model.Global {
-			want = len(slices.DeleteFunc(slices.Clone(l.nodes), func(n *node) bool { return !n.on }))
+			want = len(filter(l.nodes, func(n *node) bool { return n.on }))
 		}
 		for t := range l.truth().TasksByService(v.ID) {
 			current := t.Wanted() && t.Spec.ForceUpdate == v.Spec.Task.ForceUpdate
@@ -95,7 +86,7 @@ func (l *large) settle(compared []*node) scene {
 // sample returns the watched nodes and a few others. Comparing all takes as long as a scene.
 func (l *large) sample() []*node { return slices.Concat(l.watched(), some(l.World, l.nodes)) }
 
-// gather lets all workers come at once.
+// gather forms the cluster, in which all workers start at once.
 func (l *large) gather() scene {
 	l.form()
 	s := l.settle(l.sample())
@@ -194,8 +185,7 @@ func (l *large) newLeader() scene {
 func (l *large) halves() scene {
 	even := filter(l.nodes, func(n *node) bool { return n.at%2 == 0 })
 	odd := filter(l.nodes, func(n *node) bool { return n.at%2 == 1 })
-	l.addFault(nil, 20*time.Second, func() { l.cut(even, odd, -1) })
-	l.cut(even, odd, 1)
+	l.cutFor(nil, 20*time.Second, even, odd)
 	l.run(10 * time.Second)
 	for i := 0; i < len(l.nodes); i += 10 {
 		v, _ := l.truth().ServiceByName(fmt.Sprintf("stack%d_0", i))

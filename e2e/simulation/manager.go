@@ -34,8 +34,8 @@ type managerHost struct {
 	stop   context.CancelFunc
 
 	api      manager.API
-	handlers handlers
-	serving  context.Context // nil until it answers calls
+	handlers map[string]func(*stream) error // by the full names of the methods
+	serving  context.Context                // nil until it answers calls
 }
 
 // raftDisk is the disk with a manager's log.
@@ -58,16 +58,12 @@ func (n *node) manager() *managerHost {
 }
 
 func (d *daemon) startManager() {
-	m := &managerHost{w: d.w, daemon: d, handlers: handlers{}}
-	var err error
-	m.Manager, err = manager.New(manager.Config{
+	m := &managerHost{w: d.w, daemon: d, handlers: map[string]func(*stream) error{}}
+	m.Manager = must(manager.New(manager.Config{
 		Identity: d.identity, DataDir: managerDir, FS: d.raftDisk.files, AdvertiseAddr: d.apiAddr(),
 		Bootstrap: d.bootstrap, JoinVia: func() []string { return d.managerAddrs }, MaxLevel: d.level, TrustedUnderlay: true,
 		PublishTables: d.tablesPublisher(), Logger: d.logger(), Simulator: m,
-	})
-	if err != nil {
-		panic(err)
-	}
+	}))
 	d.host, d.bootstrap = m, nil
 	var ctx context.Context
 	ctx, m.stop = context.WithCancel(d.ctx)
@@ -100,6 +96,9 @@ func (m *managerHost) Serve(ctx context.Context, api manager.API) {
 	<-ctx.Done()
 }
 
+// isServing reports whether the manager answers calls. It may be nil.
+func (m *managerHost) isServing() bool { return m != nil && m.serving != nil && m.serving.Err() == nil }
+
 func (m *managerHost) DialOptions() []grpc.DialOption { return m.daemon.dialOptions() }
 
 func (m *managerHost) ReadClock() logclock.Reading {
@@ -124,7 +123,7 @@ func (m *managerHost) ConfigureRaft(cfg *raftnode.Config) {
 	}
 }
 
-// awaitTurn blocks a goroutine of the manager until schedule has let its argument be called.
+// awaitTurn blocks a goroutine of the manager until grant is called. schedule decides when that happens.
 func (m *managerHost) awaitTurn(ctx context.Context, source string, schedule func(grant func())) {
 	turn := make(chan struct{})
 	grant := m.daemon.guard(func() {
@@ -172,7 +171,7 @@ func (m *managerHost) Applied(index uint64, b state.Batch, results []state.Resul
 // managers returns the nodes whose managers run in the cluster's current epoch.
 func (w *World) managers() (all []*node) {
 	for _, n := range w.nodes {
-		if m := n.manager(); m != nil && m.serving != nil && m.serving.Err() == nil && epochOf(m.View()) == epochOf(w.truth()) {
+		if m := n.manager(); m.isServing() && epochOf(m.View()) == epochOf(w.truth()) {
 			all = append(all, n)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// link is the way from one machine to another.
+// link is the network path from one machine to another.
 type link struct {
 	up    bool          // packets arrive, in both directions
 	since time.Duration // time of the last change of up
@@ -19,7 +19,10 @@ type link struct {
 func (w *World) link(a, b *node) *link { return &w.links[a.at][b.at] }
 
 // reaches reports whether packets from one machine arrive at the other.
-func (w *World) reaches(a, b *node) bool { return a == b && a.on || w.link(a, b).up }
+func (w *World) reaches(a, b *node) bool {
+	isLoopback := a == b && a.on
+	return isLoopback || w.link(a, b).up
+}
 
 // talks reports whether both daemons run and can reach each other.
 func (w *World) talks(a, b *node) bool {
@@ -28,25 +31,6 @@ func (w *World) talks(a, b *node) bool {
 
 // calls reports whether one daemon can call the API of another.
 func (w *World) calls(a, b *node) bool { return w.talks(a, b) && w.link(a, b).blocks == 0 }
-
-// reachesSince returns the time since when two machines have reached each other. It is only valid while they do.
-func (w *World) reachesSince(a, b *node) time.Duration {
-	if a == b {
-		return 0
-	}
-	return w.link(a, b).since
-}
-
-// cut adds change to the cuts between each pair of a node of one group, and a node of another.
-func (w *World) cut(group, others []*node, change int) {
-	for _, a := range group {
-		for _, b := range others {
-			w.link(a, b).cuts += change
-			w.link(b, a).cuts += change
-		}
-	}
-	w.relink()
-}
 
 // relink updates all links and their users. It is called after every change of a link, a machine or a daemon.
 func (w *World) relink() {

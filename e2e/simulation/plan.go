@@ -23,16 +23,7 @@ type kernel struct {
 }
 
 // changed starts a plan soon, because the assignment set, the gossip or the node's tasks have changed.
-func (d *daemon) changed() {
-	if d.planning {
-		return
-	}
-	d.planning = true
-	d.w.after(max(planAfter, d.paused-d.w.now), d.guard(func() {
-		d.planning = false
-		d.plan()
-	}))
-}
+func (d *daemon) changed() { d.afterOnce(&d.planning, max(planAfter, d.paused-d.w.now), d.plan) }
 
 func (d *daemon) plan() {
 	if !d.have {
@@ -92,12 +83,7 @@ func (n *node) watched() bool {
 // judgesNetworks reports whether all nodes are watched.
 func (w *World) judgesNetworks() bool { return w.programs == nil && w.figures == nil }
 
-func (w *World) watched() []*node {
-	if w.judgesNetworks() {
-		return w.nodes
-	}
-	return slices.DeleteFunc(slices.Clone(w.nodes), func(n *node) bool { return !n.watched() })
-}
+func (w *World) watched() []*node { return filter(w.nodes, (*node).watched) }
 
 // ownPart returns what a set says about the node's own tasks.
 func ownPart(set model.AssignmentSet) model.AssignmentSet {

@@ -54,18 +54,19 @@ func (d *daemon) runSession() {
 			case <-d.ctx.Done():
 				return
 			case <-d.session.Changed():
-				d.post("has news", func() { d.readSession() })
+				d.post("has news", d.readSession)
 			}
 		}
 	}()
 	d.spawn("session", d.session.Run, func(error) {})
 }
 
-// readSession takes the session's news, and returns them.
-func (d *daemon) readSession() session.Reading {
+// readSession takes the session's current state and assignments.
+func (d *daemon) readSession() {
 	r := d.session.Read()
-	isNew := r.Have && (r.Live != d.live || !d.have || r.Set.Revision != d.assigned.Revision ||
-		r.Set.Cluster.Epoch != d.assigned.Cluster.Epoch)
+	isSameSet := d.have && r.Set.Revision == d.assigned.Revision && r.Set.Cluster.Epoch == d.assigned.Cluster.Epoch
+	isSame := isSameSet && r.Live == d.live
+	isNew := r.Have && !isSame
 	d.w.figures.told(d, r.Set)
 	d.assigned, d.have, d.live, d.epoch, d.peer = r.Set, r.Have, r.Live, r.Epoch, d.w.byAddr[r.Manager]
 	if isNew && r.Live {
@@ -75,7 +76,6 @@ func (d *daemon) readSession() session.Reading {
 		d.followAssignedRole()
 	}
 	d.changed()
-	return r
 }
 
 // tell calls the session, and lets it send the message. Otherwise Go's scheduler would decide if two calls share one.
