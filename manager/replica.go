@@ -120,7 +120,7 @@ func (r *replica) Restore(in io.Reader) error {
 	if err != nil {
 		return err
 	}
-	r.publish(s, time.Time{})
+	r.publish(s, s.LastChange())
 	r.changes.reset(s.Revision())
 	return nil
 }

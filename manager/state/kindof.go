@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"reflect"
 	"sync"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -42,7 +41,7 @@ type kind interface {
 	meta(Object) model.Meta
 	shownFields() []string
 	share(*State)
-	lastChange(*State) time.Time
+	lastChange(*State) model.Meta
 	emitAllEntries(*State, emitFunc)
 	writeSnapshot(*State, *itemWriter)
 	load(*tx, proto.Message) error
@@ -114,10 +113,10 @@ func (k *kindOf[T, M]) shownFields() []string { return k.eventFields }
 // share makes the next write copy the kind's table, because another State uses it, too.
 func (k *kindOf[T, M]) share(s *State) { k.table(s).share() }
 
-func (k *kindOf[T, M]) lastChange(s *State) (last time.Time) {
+func (k *kindOf[T, M]) lastChange(s *State) (last model.Meta) {
 	for _, it := range k.table(s).all() {
-		if _, meta := k.idAndMeta(&it.v); meta.UpdatedAt.After(last) {
-			last = meta.UpdatedAt
+		if _, meta := k.idAndMeta(&it.v); meta.Updated > last.Updated {
+			last = *meta
 		}
 	}
 	return last

@@ -162,12 +162,14 @@ func (x *tx) isolateTrial(trial model.Cluster, self model.NodeID) {
 	put(x, c)
 }
 
-// LastChange returns the time of the last change to any object.
-func (s *State) LastChange() (last time.Time) {
+// LastChange returns the time of the last change to any object. It goes by revisions, because the clock may have been
+// set back.
+func (s *State) LastChange() time.Time {
+	var last model.Meta
 	for _, k := range storedKinds {
-		if at := k.lastChange(s); at.After(last) {
-			last = at
+		if m := k.lastChange(s); m.Updated > last.Updated {
+			last = m
 		}
 	}
-	return last
+	return last.UpdatedAt
 }

@@ -28,7 +28,7 @@ type Clock struct {
 	steps   uint64
 }
 
-// Applied records the time of an entry. The zero time stands for a snapshot, which has none.
+// Applied records the time of an entry. For a snapshot, that is its last change, or zero if it is empty.
 func (c *Clock) Applied(at time.Time, r Reading) {
 	c.applied = time.Time{}
 	if !at.IsZero() {
