@@ -113,7 +113,9 @@ func (x *tx) awaitNodes(backup *State, former []model.Node) {
 	for t := range backup.Tasks() {
 		// Since the backup, the slot may have got its data on another node. Lower levels do not record where data is.
 		dataMayHaveMoved := isStartingWithData(t) && x.s.Level() >= model.VolumeLevel
-		if dataMayHaveMoved || wouldSkipFence(t) {
+		// It may have started with addresses that the backup lacks, and could then never get others.
+		mayHaveAddresses := backup.Shared().AwaitsEndpoints(&t)
+		if dataMayHaveMoved || mayHaveAddresses || wouldSkipFence(t) {
 			x.do(SetDesired{Task: t.ID, Desired: model.DesireShutdown, Reason: "cluster restored"})
 		}
 	}
