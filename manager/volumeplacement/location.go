@@ -60,9 +60,8 @@ func (f Finder) Of(t *model.Task) Home {
 	if loc.Node == "" && loc.Undecided == "" {
 		loc = vt.locateWithoutData(sources)
 	}
-	// A release lapses if a slot that shares the volumes changes before this one is placed. isReleased is then false.
-	loc.Released = vt.isReleased()
-	if loc.Released { // it may go anywhere, but prefers the nodes that have some of its data
+	loc.Released = vt.isReleased() // false if the release has lapsed
+	if loc.Released {              // it may go anywhere, but prefers the nodes that have some of its data
 		loc.Choices = nodesWithCurrentCopy(sources)
 	}
 	for _, s := range sources {

@@ -3,6 +3,7 @@ package volumeplacement
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
@@ -57,11 +58,41 @@ func (vt volumeTask) slotExists() bool {
 	return hasRecord
 }
 
-// isReleased reports whether the release of the slot still holds. It lapses if the group changes before the slot has
-// found a node, because the user was not told about the data of the changed slots.
+// isReleased reports whether the release of the slot still holds. It lapses if the slot would leave data about which the
+// user was not told. That is so if the group or its data changes before the slot has found a node.
 func (vt volumeTask) isReleased() bool {
-	changedLater := func(m volumeTask) bool { return !m.slot.Released && m.slot.Meta.Updated > vt.slot.Meta.Updated }
-	return vt.slot.Released && !slices.ContainsFunc(vt.otherGroupMembers(), changedLater)
+	if !vt.slot.Released {
+		return false
+	}
+	others := vt.otherGroupMembers()
+	changedLater := func(m volumeTask) bool { return !m.slot.Released && vt.isAfterRelease(m.slot.Meta) }
+	if slices.ContainsFunc(others, changedLater) {
+		return false
+	}
+	hasNewData := func(c *model.VolumeCopy) bool {
+		isNew := vt.mayBeWrittenSinceRelease(c, others) || vt.mayBeMountedSinceRelease(c.Name)
+		return isNew && c.MayHaveData() && !vt.Dispensable(c)
+	}
+	return !slices.ContainsFunc(slices.Concat(vt.copiesLeftBehind(others), vt.perNodeCopies()), hasNewData)
+}
+
+// isAfterRelease reports whether an object was written after the slot's pending release.
+func (vt volumeTask) isAfterRelease(m model.Meta) bool { return m.Updated > vt.slot.Meta.Updated }
+
+// mayBeWrittenSinceRelease reports whether a container, an import or a person may have changed a copy after the release.
+// The writes of the slot's own service and of its group do not count, because those may run until they are replaced.
+// It goes by the order of the log instead of file times, because the node's clock may differ from the leader's.
+func (vt volumeTask) mayBeWrittenSinceRelease(c *model.VolumeCopy, group []volumeTask) bool {
+	isWriter := func(m volumeTask) bool { return strings.HasPrefix(c.Writer, m.ServiceName+".") }
+	isWrittenByGroup := isWriter(vt) || slices.ContainsFunc(group, isWriter)
+	return c.HasData && vt.isAfterRelease(c.Meta) && !isWrittenByGroup
+}
+
+// mayBeMountedSinceRelease reports whether an update after the release may have added a volume to the slot. The state
+// does not have the spec at the release, so each volume counts that the slot has yet to use.
+func (vt volumeTask) mayBeMountedSinceRelease(name string) bool {
+	isUpdatedLater := vt.isAfterRelease(vt.service.Meta) && vt.service.Update.Started.After(vt.slot.Meta.UpdatedAt)
+	return isUpdatedLater && vt.hasTrackedVolume(name) && vt.lastUsedCopy(name) == nil
 }
 
 // describeRelease names the slots that a release takes along, and all data that they leave. node may be empty.

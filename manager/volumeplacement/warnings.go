@@ -99,12 +99,12 @@ func (vt volumeTask) otherCopiesWarning(u model.VolumeUse, loc Home, a Adviser) 
 	// A ready node reports its volumes within moments. After a restore, an absent one may take long.
 	mayHaveUnknownData := loc.Unheard != "" && !vt.isReady(loc.Unheard) && !vt.slot.Used
 	switch {
-	case loc.Undecided != "" && !vt.slot.Released: // a person must choose among several copies
+	case loc.Undecided != "" && !loc.Released: // a person must choose among several copies
 		return a.Undecided(vt.Task, loc)
 	case data == nil && !u.Follows && mayHaveUnknownData: // unlike a single task, replicas will not wait for that data
 		return fmt.Sprintf(hasSeparateVolumes+"a new one starts empty; node %s has not reported its volumes yet: "+
 			"look for older data with `swarmnet volume ls` when it is back", vt.ServiceName, u.Name, vt.Finder.Name(loc.Unheard))
-	case data == nil || vt.slot.Released: // there is no data, or a person has agreed to leave it
+	case data == nil || loc.Released: // there is no data, or a person has agreed to leave it
 		return ""
 	case !u.Follows:
 		return cmp.Or(vt.leftCopyWarning(u.Name), vt.perNodeWarning(u.Name, data, loc.Node))
