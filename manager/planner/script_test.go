@@ -318,6 +318,18 @@ func (c *cluster) command(d *datadriven.TestData) string {
 			c.leaderSince = c.now
 		}
 		return ""
+	case "step-clock": // of the leader
+		step, err := time.ParseDuration(name)
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		c.now = c.now.Add(step)
+		c.leaderSince = c.now
+		c.follower = Follower{}
+		if _, err := c.proposeBatch(state.Batch{ClockStep: step}); err != nil {
+			c.t.Fatal(err)
+		}
+		return ""
 	case "restart":
 		c.restart()
 		return ""
