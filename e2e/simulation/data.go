@@ -12,7 +12,8 @@ import (
 func (d *driver) createDataServices() {
 	volume := []model.Mount{{Type: model.MountVolume, Source: "{{.Service.Name}}", Target: "/data"}}
 	for _, name := range []string{"db", "members", "fenced", "tied", "everywhere", "web", "dns"} {
-		if _, exists := d.truth().ServiceByName(name); exists || name == "dns" && !d.hasLAN || d.flag("no-"+name, 4) {
+		lacksLAN := name == "dns" && !d.hasLAN
+		if _, exists := d.truth().ServiceByName(name); exists || lacksLAN || d.flag("no-"+name, 4) {
 			continue
 		}
 		spec := newSpec(name, data)

@@ -111,7 +111,8 @@ func (d *driver) runAdvised(command string) error {
 	}
 	words := strings.Fields(command)
 	named, _ := d.truth().FindNode(words[len(words)-1])
-	if n := d.byID[named.ID]; n == nil || n.id != named.ID { // its host is just joining again
+	n := d.byID[named.ID]
+	if n == nil || n.id != named.ID { // its host is just joining again
 		return nil
 	}
 	switch words[1] {
@@ -119,10 +120,10 @@ func (d *driver) runAdvised(command string) error {
 		if !isShared(words[2]) {
 			d.data.forgetHomes(words[2])
 		}
-		return d.move(words[2], d.byID[named.ID], false)
+		return d.move(words[2], n, false)
 	case "forget":
 		_, err := d.api.ForgetVolume(d.ctx, &pb.ForgetVolumeRequest{Name: words[2], Node: words[3]})
-		d.forgotten(d.byID[named.ID], words[2])
+		d.giveUpData(n, words[2])
 		return err
 	}
 	return errors.New("the simulation has no such command")

@@ -80,11 +80,6 @@ func (e *expectation) ending(w write) *dataset {
 	return nil
 }
 
-// drop ends the expectation of a dataset.
-func (e *expectation) drop(d *dataset) {
-	e.datasets = slices.DeleteFunc(e.datasets, func(o *dataset) bool { return o == d })
-}
-
 // dropUnused ends the expectation that services get the data that only sandboxes have used.
 func (e *expectation) dropUnused() {
 	e.datasets = slices.DeleteFunc(e.datasets, func(d *dataset) bool { return !d.ofService })
@@ -192,7 +187,8 @@ func (m *volumeModel) activated(n *node, name string, content write) {
 	e := m.of(name)
 	// With separate volumes, the model cannot tell which one is replaced, unless the only one is out of reach.
 	restoresOnlyDataset := len(e.datasets) == 1 && e.datasets[0].outOfReach(name)
-	isUnambiguous := restoresOnlyDataset || (!e.separate && !e.several)
+	hasOneVolume := !e.separate && !e.several
+	isUnambiguous := restoresOnlyDataset || hasOneVolume
 	if isUnambiguous && n.volumes.dirs[name].content == content {
 		e.datasets = []*dataset{{last: content, on: n, ofService: true}}
 		e.releases = 0
@@ -209,7 +205,8 @@ func (m *volumeModel) usedByService(name string) bool {
 // the restore of a backup in which the task has no node.
 func (m *volumeModel) wanted(t model.Task) bool {
 	now, exists := m.w.truth().Task(t.ID)
-	return t.Standalone() || (exists && now.Wanted() && now.Node == t.Node)
+	isStillAssigned := exists && now.Wanted() && now.Node == t.Node
+	return t.Standalone() || isStillAssigned
 }
 
 // sharesName reports whether a task should see the data of other services. Additional replicas have their node's.
@@ -227,7 +224,8 @@ func (m *volumeModel) starts(l *workload) {
 	for _, id := range sorted(l.n.loads) {
 		o := l.n.loads[id]
 		was, exists := truth.Service(o.task.Service)
-		replaced := (!exists || was.Removing) && m.removedAt[o.task.Service] < v.Meta.Created
+		isRemoved := !exists || was.Removing
+		replaced := isRemoved && m.removedAt[o.task.Service] < v.Meta.Created
 		shared := func(name string) bool { return slices.Contains(o.task.Spec.WritableVolumes(), name) }
 		if o.there() && replaced && slices.ContainsFunc(l.task.Spec.WritableVolumes(), shared) {
 			m.w.fail("%s starts beside %s, whose service was removed", l.task.SlotName(), o.task.SlotName())
@@ -258,14 +256,17 @@ func (m *volumeModel) reads(t model.Task, n *node, name string) {
 		expected = []*dataset{e.seen[slot]}
 	}
 	got := e.ending(n.volumes.dirs[name].content)
-	mayBeOwn := (isNew || m.wasRestored) && e.separate && m.mayHaveOwn(t, expected)
-	if got != nil && got.on != n && (e.releases > 0 || mayBeOwn) { // an equal copy, which goes its own way from now on
+	mayBeNew := isNew || m.wasRestored
+	mayBeOwn := mayBeNew && e.separate && m.mayHaveOwn(t, expected)
+	mayLeaveData := e.releases > 0 || mayBeOwn
+	if got != nil && got.on != n && mayLeaveData { // an equal copy, which goes its own way from now on
 		got = nil
 	}
 	mayPart := e.releases > 0 && m.mayStay(name, n)
 	// The released slot parts from those that cannot follow it, even if it finds the data that it has had before.
 	isReleasedSlot := mayPart && t.SlotName() == e.releasedSlot
-	beginsOwnDataset := got == nil && (mayPart || mayBeOwn)
+	maySeparate := mayPart || mayBeOwn
+	beginsOwnDataset := got == nil && maySeparate
 	if isReleasedSlot || beginsOwnDataset {
 		e.several = true
 	}
@@ -294,11 +295,11 @@ func isWhole(d *dataset) bool { return !d.split }
 
 // leave drops datasets after a start without them, unless some services may still use them.
 func (m *volumeModel) leave(name string, left []*dataset) {
-	for _, d := range slices.Clone(left) {
+	for _, d := range left {
 		d.split = true
-		if !m.of(name).several {
-			m.of(name).drop(d)
-		}
+	}
+	if e := m.of(name); !e.several {
+		e.datasets = filter(e.datasets, func(d *dataset) bool { return !slices.Contains(left, d) })
 	}
 }
 
@@ -352,8 +353,9 @@ func allows(t model.TaskSpec, n *node) bool {
 // mayHaveOwn reports whether a task is a replica, or cannot run where the data is.
 func (m *volumeModel) mayHaveOwn(t model.Task, others []*dataset) bool {
 	v, _ := m.w.truth().Service(t.Service)
-	reaches := slices.ContainsFunc(others, func(d *dataset) bool { return d.on != nowhere && allows(t.Spec, d.on) })
-	return v.Spec.Replicas > 1 || (t.Spec.Placement.Constraints != nil && !reaches)
+	isReachable := func(d *dataset) bool { return d.on != nowhere && allows(t.Spec, d.on) }
+	isKeptAway := t.Spec.Placement.Constraints != nil && !slices.ContainsFunc(others, isReachable)
+	return v.Spec.Replicas > 1 || isKeptAway
 }
 
 // failsOver reports whether the services of a volume have asked to start without it.
@@ -370,13 +372,12 @@ func (m *volumeModel) writes(t model.Task, n *node, name string) write {
 	e := m.of(name)
 	d := e.ending(n.volumes.dirs[name].content)
 	hasJustRead := m.wanted(t) && sharesName(t, name) && n.loads[t.ID] == nil
-	if (d == nil || d.on != n) && hasJustRead {
-		d = &dataset{on: n, begun: m.w.now, ofService: !t.Standalone()}
-		e.datasets = append(e.datasets, d)
-		e.seen[modelSlot{t.Service, t.Slot}] = d
-	}
 	if d != nil && d.on == n {
 		d.last = m.count
+	} else if hasJustRead {
+		d = &dataset{last: m.count, on: n, begun: m.w.now, ofService: !t.Standalone()}
+		e.datasets = append(e.datasets, d)
+		e.seen[modelSlot{t.Service, t.Slot}] = d
 	}
 	return m.count
 }

@@ -20,7 +20,7 @@ func isShared(name string) bool {
 
 func (d *driver) pruneAll() {
 	for _, n := range d.nodes {
-		if len(n.volumes.dirs) > 0 {
+		if len(n.volumes.dirs) > 0 && d.connected(n) { // without the managers, a node deletes nothing
 			d.prune(n)
 		}
 	}
@@ -34,11 +34,8 @@ func (d *driver) pickHolder(name string) *node {
 	return d.pickNode()
 }
 
-// prune deletes the unused volumes of a node. Without the managers, it deletes none.
+// prune deletes the unused volumes of a node.
 func (d *driver) prune(n *node) {
-	if !d.connected(n) {
-		return
-	}
 	needed := dispatcher.NeedsOf(d.truth(), n.id, nil).GetServices()
 	for _, name := range sorted(n.volumes.dirs) {
 		if needed[name] == "" && !n.mounts(name) && isShared(name) {
@@ -67,11 +64,6 @@ func (n *node) remove(name string) {
 	n.daemon.stepVolumes()
 }
 
-// warns reports whether a command on a node is told that a volume's current data is elsewhere.
-func (d *driver) warns(n *node, name string) bool {
-	return dispatcher.NeedsOf(d.truth(), n.id, []string{name}).GetWarnings() != nil
-}
-
 // sandboxPause is the time from a sandbox's write to the user's next command.
 const sandboxPause = time.Second / 2
 
@@ -83,7 +75,8 @@ func (d *driver) runSandbox() {
 	t.Spec.Mounts = []model.Mount{volumeMount(name, false)}
 	t.Status.State = model.TaskRunning
 	perNode := slices.ContainsFunc(d.model.sharing(name), func(o model.ServiceSpec) bool { return o.Replicas > 1 })
-	if perNode || !d.connected(n) || d.warns(n, name) || n.lacksData(t.Spec) {
+	isWarned := dispatcher.NeedsOf(d.truth(), n.id, []string{name}).GetWarnings() != nil
+	if perNode || !d.connected(n) || isWarned || n.lacksData(t.Spec) {
 		return
 	}
 	d.model.readsAll(t, n)
@@ -99,8 +92,7 @@ func (d *driver) runSandbox() {
 func (d *driver) importBackup() {
 	n, name := d.pickNode(), d.someVolume()
 	if d.connected(n) && !n.mounts(name) && d.model.usedByService(name) {
-		d.model.deleted(n, name)
-		delete(n.volumes.unmounted, name)
+		d.giveUpData(n, name)
 		d.install(n, name, -1, false)
 	}
 }
@@ -133,8 +125,8 @@ func (d *driver) bootWithoutDisk() {
 	})
 }
 
-// forgotten records `volume forget`. Its user does not mount the disk afterwards.
-func (d *driver) forgotten(n *node, name string) {
+// giveUpData records that a user forgets or replaces the data on a machine, and does not mount its disk afterwards.
+func (d *driver) giveUpData(n *node, name string) {
 	delete(n.volumes.unmounted, name)
 	d.model.deleted(n, name)
 }

@@ -47,8 +47,7 @@ func (d *driver) importAndActivate() {
 			return
 		}
 		d.note("  import --activate %s on %s", name, n.name)
-		d.model.deleted(n, name)
-		delete(n.volumes.unmounted, name)
+		d.giveUpData(n, name)
 		d.model.count++
 		imported[name] = d.model.count
 		d.install(n, name, imported[name], false)
