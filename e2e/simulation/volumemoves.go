@@ -46,6 +46,9 @@ func (d *driver) move(name string, to *node, faulty bool) error {
 	if lucky() && d.commits(end) && end.Arrived {
 		d.note("  %s has arrived", begin.Volumes)
 		for _, name := range begin.Volumes {
+			if source, _ := d.truth().Volume(name, from.id); source.MovesTo != "" { // cancelMoves would hide that
+				d.fail("%s has arrived on %s, and is still being moved from %s", name, to.name, from.name)
+			}
 			d.model.moved(name, from, to)
 			generation := dispatcher.NeedsOf(d.truth(), to.id, begin.Volumes).GetGenerations()[name]
 			if to.daemon != nil {
