@@ -69,23 +69,23 @@ func volumeBugs() []Bug {
 		Name: "restores-promise-a-distant-volume", File: "manager/volumeplacement/release.go",
 		Old:  "slices.Contains(inGroup, c) || ",
 		New:  "inGroup != nil || ",
-		Test: newSeeds,
+		Test: Test{"manager/planner", "TestScripts/distantvolume"},
 		Why:  "An activation says that tasks get an imported copy, which it does not activate.",
 	}, {
 		Name: "volume-of-a-replaced-start-is-free", File: "manager/state/apply_volume.go",
 		Old:  "	x.assumePredecessorsWrite(t)\n",
-		Test: newSeeds,
+		Test: Test{"manager/planner", "TestScripts/replacedstart"},
 		Why:  "A service starts empty on another node, because the first writes to its volume were not reported yet.",
 	}, {
 		Name: "volume-missing-for-an-update-has-no-advice", File: "manager/scheduler/datanode.go",
 		Old:  "p.mayFitSoon(t, n) && !lacksData",
 		New:  "p.mayFitSoon(t, n) && (lacksData || !lacksData)",
-		Test: newSeeds,
+		Test: Test{"manager/planner", "TestScripts/missingupdate"},
 		Why:  "An update waits for a missing volume without end, and names no way out.",
 	}, {
 		Name: "move-keeps-its-source-current", File: "manager/state/apply_move.go",
 		Old:  "		x.makeCurrent(name, to, source.Branch, max(c.Generation, x.s.LastDecision(name)+1))\n",
-		Test: newSeeds,
+		Test: Test{"e2e/simulation", "TestScripts/finished-move"},
 		Why:  "A task starts on the data from before a move.",
 	}, {
 		Name: "move-accepts-half-an-archive", File: "internal/storage/volumetar/unpack.go",
