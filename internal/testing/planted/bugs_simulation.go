@@ -1,8 +1,5 @@
 package main
 
-// newSeeds stops at the first seed that fails. Any seeds must do, so SWARMNET_SEED may choose them.
-var newSeeds = Test{"e2e/simulation", "^TestSeeds$"}
-
 // simulationBugs are bugs in the interaction of parts that work correctly on their own. They appear when a cluster is
 // partitioned and healed.
 func simulationBugs() []Bug {

@@ -31,6 +31,9 @@ type verdict struct {
 	output string
 }
 
+// notCaught is the word for a test that has passed.
+const notCaught = "NOT CAUGHT"
+
 func newLab(ctx context.Context) (*lab, error) {
 	mod, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
 	if err != nil {
@@ -69,6 +72,9 @@ func (l *lab) try(ctx context.Context, b Bug) verdict {
 	if err != nil {
 		return verdict{"BROKEN", false, "it does not compile:\n" + out}
 	}
+	if b.Test == newSeeds {
+		return l.trySeeds(ctx, program)
+	}
 	for run := 0; run < runs && err == nil; run++ {
 		out, err = l.test(ctx, b.Test, program)
 	}
@@ -85,7 +91,7 @@ func judge(out string, err error) verdict {
 	var exit *exec.ExitError
 	switch {
 	case err == nil:
-		return verdict{"NOT CAUGHT", false, out}
+		return verdict{notCaught, false, out}
 	case strings.Contains(out, "[setup failed]"):
 		return verdict{"BROKEN", false, out}
 	case strings.Contains(out, "panic: test timed out"):
@@ -126,7 +132,7 @@ func (l *lab) check(ctx context.Context, t Test) verdict {
 	if f == nil {
 		f = sync.OnceValue(func() verdict {
 			out, err := build()
-			if err == nil {
+			if err == nil && t != newSeeds { // trySeeds checks only the seeds that fail with a bug
 				out, err = l.test(ctx, t, program)
 			}
 			if err != nil {
@@ -146,15 +152,21 @@ func (l *lab) check(ctx context.Context, t Test) verdict {
 // build writes the test program of a package.
 func (l *lab) build(ctx context.Context, pkg, program string, flags ...string) (string, error) {
 	args := []string{"test", "-c", "-vet=off", "-ldflags=-s", "-toolexec", l.root + "/.ci/gotool", "-o", program}
-	return l.run(ctx, pkg, "go", append(args, flags...)...)
+	out, _, err := l.run(ctx, pkg, "go", append(args, flags...)...)
+	return out, err
 }
 
 func (l *lab) test(ctx context.Context, t Test, program string) (string, error) {
-	return l.run(ctx, t.Pkg, program, "-test.failfast", "-test.timeout="+testTimeout.String(), "-test.run="+t.Run)
+	out, _, err := l.run(ctx, t.Pkg, program, t.flags()...)
+	return out, err
 }
 
-// run runs a program in the directory of a package.
-func (l *lab) run(ctx context.Context, pkg, program string, args ...string) (string, error) {
+func (t Test) flags() []string {
+	return []string{"-test.failfast", "-test.timeout=" + testTimeout.String(), "-test.run=" + t.Run}
+}
+
+// run runs a program in the directory of a package, and returns its output and its CPU time.
+func (l *lab) run(ctx context.Context, pkg, program string, args ...string) (string, time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, allTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, program, args...)
@@ -165,10 +177,12 @@ func (l *lab) run(ctx context.Context, pkg, program string, args ...string) (str
 	cmd.Env = append(os.Environ(), "RAPID_NOFAILFILE=true", "RAPID_SEED=1", "RAPID_SHRINKTIME=1s", "SWARMNET_TEST_WAIT=15s")
 	out, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
-	if err != nil && !errors.As(err, &exit) || ctx.Err() != nil {
-		return fmt.Sprintf("[setup failed] %v\n%s", errors.Join(err, ctx.Err()), out), err
+	cannotRun := err != nil && !errors.As(err, &exit)
+	if cannotRun || ctx.Err() != nil {
+		err = errors.Join(err, ctx.Err())
+		return fmt.Sprintf("[setup failed] %v\n%s", err, out), 0, err
 	}
-	return string(out), err
+	return string(out), cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime(), err
 }
 
 // overlay writes the file with the bug, and the compiler's overlay file for it.
