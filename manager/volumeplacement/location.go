@@ -70,6 +70,10 @@ func (f Finder) Of(t *model.Task) Home {
 			loc.Unheard = f.unreportedNode()
 		}
 	}
+	// A replica that has not started in the backup may have done so since, and must not get the volume of another.
+	if vt.isFromBackup() && !vt.slot.Used && vt.hasPerNodeData() {
+		loc.Unheard = f.unreportedNode()
+	}
 	return loc
 }
 
