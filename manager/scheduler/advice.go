@@ -117,6 +117,15 @@ func (p *planner) lostDataAdvice(w *dataWait, volume string) string {
 // forgetAdvice returns the commands that give up the volumes which a node has lost of a task and its network group. It
 // returns "" if the task would still wait.
 func (p *planner) forgetAdvice(t *model.Task, node model.NodeID) string {
+	tr := p.tryForgetting(t, node)
+	if tr == nil || tr.outcomeFor(t).waits() {
+		return ""
+	}
+	return tr.sequence() + " lets it start empty"
+}
+
+// tryForgetting returns a trial that has given up what a node has lost of a task and its network group, or nil.
+func (p *planner) tryForgetting(t *model.Task, node model.NodeID) *trial {
 	tr := newTrial(p.draft.View())
 	for _, v := range p.servicesBeside(p.view.Service(t.Service)) {
 		member := v.NextTask(t.Slot)
@@ -125,14 +134,37 @@ func (p *planner) forgetAdvice(t *model.Task, node model.NodeID) string {
 		}
 		for _, u := range v.Spec.VolumesOn(member, *p.view.Node(node)) {
 			if c, _ := tr.draft.View().Volume(u.Name, node); c.Lost() && tr.forget(u.Name, node) != nil {
-				return ""
+				return nil
 			}
 		}
 	}
-	if tr.commands == nil || tr.outcomeFor(t).waits() {
-		return ""
+	if tr.commands == nil {
+		return nil
 	}
-	return tr.sequence() + " lets it start empty"
+	return tr
+}
+
+// forgetFirstAdvice is for a task that a release would only bring to a node that has lost one of its volumes. It returns
+// "" if giving that up does not help either.
+func (p *planner) forgetFirstAdvice(w *dataWait) string {
+	for _, node := range w.location.Choices {
+		if p.view.Node(node) == nil {
+			continue
+		}
+		tr := p.tryForgetting(w.task, node)
+		if tr == nil {
+			continue
+		}
+		out := tr.outcomeFor(w.task)
+		var err error
+		if out.waits() {
+			out, err = tr.releaseUntilPlaced(w.task, node)
+		}
+		if err == nil && out.firstWithoutWayOut() == nil {
+			return joinOptions("mount the disk that "+p.finder.Name(node)+" has lost", p.describeRelease(w.task, triedRelease{tr, out, node}))
+		}
+	}
+	return ""
 }
 
 // moveOrReleaseAdvice names a move first, because that keeps the data. If a move is possible, it does not name a release
@@ -157,7 +189,7 @@ func (p *planner) moveOrReleaseAdvice(w *dataWait) string {
 	case passingRefusal != nil:
 		return joinOptions(fmt.Sprintf("to keep the data, move it later (%v)", passingRefusal), release)
 	case release == "":
-		release = "provide a node for it, because a release would not help yet: " + obstacle.Error()
+		release = cmp.Or(p.forgetFirstAdvice(w), "provide a node for it, because a release would not help yet: "+obstacle.Error())
 	}
 	return joinOptions(p.finder.KeepDataAdvice(t, w.location.Node), release)
 }
