@@ -143,7 +143,8 @@ func (w *World) checkTasks() error {
 		n := w.byID[t.Node]
 		isDue := t.Desired == model.DesireRunning && n != nil && n.id == t.Node && !t.Standalone()
 		isLate := isDue && t.Status.State < model.TaskRunning
-		isUnfinishedRun := t.Spec.RunOf != nil && !t.Status.State.Terminal()
+		hasNode := slices.ContainsFunc(slices.Collect(w.truth().Nodes()), t.Spec.Placement.Matcher()) // or that was removed
+		isUnfinishedRun := t.Spec.RunOf != nil && !t.Status.State.Terminal() && hasNode
 		if isLate || isUnfinishedRun {
 			return fmt.Errorf("%s is %s: %s", t.SlotName(), t.Status.State, t.Status.Message)
 		}

@@ -71,7 +71,9 @@ func (h *portChecks) check(n *node) {
 		isKept := slices.ContainsFunc(kept, func(b ingress.Backend) bool { return b.Addr == addr })
 		v, _ := truth.Service(t.Service)
 		on, _ := truth.Node(t.Node) // a follower's set does not say that
-		mayBeHidden := v.Spec.HasPolicy() && (set.Nodes[t.Node].Status.State == model.NodeDown || on.Status.State == model.NodeDown)
+		mayHaveJustReturned := set.TablesRevision != 0 && on.Meta.Updated > set.TablesRevision
+		mayBeDown := set.Nodes[t.Node].Status.State == model.NodeDown || on.Status.State == model.NodeDown || mayHaveJustReturned
+		mayBeHidden := v.Spec.HasPolicy() && mayBeDown
 		if t.Status.State == model.TaskRunning && !isKept && !mayBeHidden {
 			h.w.fail("%s has dropped the connections to %s", n.name, t.Name())
 		}

@@ -222,7 +222,8 @@ func (w *World) checkRequests(truth model.AssignmentSet) {
 	for _, n := range followers {
 		wasAway := func(ep model.PeerEndpoint) bool {
 			is, _ := w.truth().Node(ep.Node)
-			hasReturned := is.Status.State == model.NodeReady || is.Applied > n.frozen.Revision
+			wasSeenBack := n.daemon.reading.Set.Nodes[ep.Node].Status.State == model.NodeReady // if only for a moment
+			hasReturned := is.Status.State == model.NodeReady || is.Applied > n.frozen.Revision || wasSeenBack
 			return ep.Meta.Created <= n.frozen.Revision && n.frozen.Nodes[ep.Node].Status.State != model.NodeReady && hasReturned
 		}
 		for _, ep := range n.daemon.reading.Set.Endpoints { // also one that was hidden while its node was away

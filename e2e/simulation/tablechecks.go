@@ -140,7 +140,9 @@ func (w *World) checkTablesAtRest() {
 	if w.tableChecks.checked > max(w.changedAt, w.relinked) || !w.isAtRest() || w.awaitsRepair() {
 		return
 	}
-	if slices.ContainsFunc(w.nodes, func(n *node) bool { return n.daemon.planning || n.daemon.applying }) {
+	// A node with a session waits for that to time out before it follows newer tables.
+	isBusy := func(n *node) bool { return n.daemon.planning || n.daemon.applying || n.daemon.tablesDue.After(w.time()) }
+	if slices.ContainsFunc(w.nodes, isBusy) {
 		return
 	}
 	w.tableChecks.checked = w.now
