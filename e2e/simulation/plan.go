@@ -118,10 +118,10 @@ func (d *daemon) prune(assigned map[model.TaskID]bool) {
 			delete(d.runners, id)
 		}
 		if l := d.loads[id]; l == nil || !l.there() || !l.task.Spec.HasData() {
-			delete(d.loads, id)
 			if l != nil && l.there() {
 				d.w.ended = d.w.now
 			}
+			delete(d.loads, id)
 		} else if !l.status.Stopping {
 			l.stop()
 		}
