@@ -117,6 +117,13 @@ func CapabilitySet(names []string) (set uint64) {
 	return set
 }
 
+// DefaultCapabilities returns the set that images expect, because Docker grants it.
+func DefaultCapabilities() uint64 {
+	return CapabilitySet(strings.Fields(`CAP_AUDIT_WRITE CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID
+		CAP_KILL CAP_MKNOD CAP_NET_BIND_SERVICE CAP_NET_RAW CAP_SETFCAP CAP_SETGID CAP_SETPCAP CAP_SETUID
+		CAP_SYS_CHROOT`))
+}
+
 // MountType is the kind of a Mount.
 type MountType uint8
 

@@ -51,13 +51,6 @@ type Spec struct {
 	Shim *SharedShim `json:"-"`
 }
 
-// DefaultCapabilities returns the set that images expect, because Docker grants it.
-func DefaultCapabilities() uint64 {
-	return model.CapabilitySet(strings.Fields(`CAP_AUDIT_WRITE CAP_CHOWN CAP_DAC_OVERRIDE CAP_FOWNER CAP_FSETID
-		CAP_KILL CAP_MKNOD CAP_NET_BIND_SERVICE CAP_NET_RAW CAP_SETFCAP CAP_SETGID CAP_SETPCAP CAP_SETUID
-		CAP_SYS_CHROOT`))
-}
-
 // commandLine combines the entrypoint and arguments of a task with those of its image. Another entrypoint discards the
 // image's arguments.
 func commandLine(c model.Container, image oci.ImageConfig) []string {
