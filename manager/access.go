@@ -39,11 +39,16 @@ func (s *caServer) AdminCert(ctx context.Context, req *pb.RenewRequest) (*pb.Cer
 }
 
 func (s accessServer) IssueAdminCert(ctx context.Context, req *pb.IssueAdminCertRequest) (*pb.Certificate, error) {
-	role, err := wire.AdminRoleFromProto(req.GetRole())
+	rights, err := wire.AdminRightsFromProto(req)
 	if err != nil || req.GetRole() == pb.AdminRole_ADMIN_ROLE_UNSPECIFIED {
-		return nil, status.Error(codes.InvalidArgument, "a certificate needs a role: read-only, operator or admin")
+		return nil, status.Error(codes.InvalidArgument,
+			"a certificate needs either the role read-only, operator or admin, or the role stack and a scope")
 	}
-	if err := model.ValidateAdminName(req.GetName()); err != nil {
+	err = model.ValidateAdminName(req.GetName())
+	if err == nil && rights.Scope != nil {
+		err = rights.Scope.Validate()
+	}
+	if err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
 	}
 	expiry := model.DefaultAdminCertExpiry
@@ -57,7 +62,20 @@ func (s accessServer) IssueAdminCert(ctx context.Context, req *pb.IssueAdminCert
 	if err := s.m.Linearize(ctx); err != nil {
 		return nil, err
 	}
-	return s.issue(ctx, req.GetCsr(), model.AdminCert{ID: newCertID(ctx), Name: req.GetName(), Role: role}, expiry)
+	var notes []string
+	if rights.Scope != nil {
+		notes, err = controlapi.ReviewScope(s.m.View(), *rights.Scope)
+		if err != nil {
+			return nil, err
+		}
+	}
+	record := model.AdminCert{ID: newCertID(ctx), Name: req.GetName(), Role: rights.Role, Scope: rights.Scope}
+	cert, err := s.issue(ctx, req.GetCsr(), record, expiry)
+	if err != nil {
+		return nil, err
+	}
+	cert.Notes = notes
+	return cert, nil
 }
 
 // newCertID returns the id for a certificate's record. A repeat signs the same key again, for the same record.
@@ -129,12 +147,12 @@ func (s accessServer) write(ctx context.Context, cmd state.Command) error {
 	return controlapi.Rejection(results[0])
 }
 
-// RoleOf implements rpcauth.Admins.
-func (m *Manager) RoleOf(ctx context.Context, p ca.Peer) (model.AdminRole, error) {
+// RightsOf implements rpcauth.Admins.
+func (m *Manager) RightsOf(ctx context.Context, p ca.Peer) (model.AdminRights, error) {
 	c, ok := m.View().AdminCert(p.AdminCert())
 	if !ok { // another manager may have issued it just now
 		if err := m.Linearize(ctx); err != nil {
-			return 0, err
+			return model.AdminRights{}, err
 		}
 		c, ok = m.View().AdminCert(p.AdminCert())
 	}
@@ -148,8 +166,8 @@ func (m *Manager) RoleOf(ctx context.Context, p ca.Peer) (model.AdminRole, error
 	case ca.Retired(cluster.CA, p.Root), ca.Retired(cluster.CA, c.Root): // the handshake may have been before that
 		why = "is from a root that was replaced"
 	default:
-		return c.Role, nil
+		return c.Rights(), nil
 	}
-	return 0, status.Errorf(codes.Unauthenticated,
+	return model.AdminRights{}, status.Errorf(codes.Unauthenticated,
 		"the certificate of %s %s: an admin can make a new one with `swarmnet cluster admin-cert`", p.Node, why)
 }

@@ -30,10 +30,16 @@ func noError(t *testing.T, err error) {
 
 func (r *running) issue(t *testing.T, name string, role model.AdminRole, expiry time.Duration) *ca.Identity {
 	t.Helper()
-	cert, key, root, err := ca.IssueAdminCert(t.Context(), r.connect(t, adminIdentity(t, r)),
-		&pb.IssueAdminCertRequest{Name: name, Role: wire.AdminRoleToProto(role), Expiry: durationpb.New(expiry)})
+	return r.issueWith(t, name, model.AdminRights{Role: role}, expiry)
+}
+
+func (r *running) issueWith(t *testing.T, name string, rights model.AdminRights, expiry time.Duration) *ca.Identity {
+	t.Helper()
+	req := &pb.IssueAdminCertRequest{Name: name, Expiry: durationpb.New(expiry)}
+	req.Role, req.Scope = wire.AdminRightsToProto(rights)
+	c, key, err := ca.IssueAdminCert(t.Context(), r.connect(t, adminIdentity(t, r)), req)
 	noError(t, err)
-	id, err := ca.ParseIdentity(cert, key, root)
+	id, err := ca.ParseIdentity(c.GetCert(), key, c.GetRoot())
 	noError(t, err)
 	return id
 }
@@ -95,7 +101,7 @@ func TestNoChangeFollowsARevocation(t *testing.T) {
 		t.Errorf("a snapshot has %+v", c)
 	}
 	p.Record = model.NewID()
-	if _, err := m.RoleOf(t.Context(), p); status.Code(err) != codes.Unauthenticated {
+	if _, err := m.RightsOf(t.Context(), p); status.Code(err) != codes.Unauthenticated {
 		t.Errorf("a certificate whose record is missing: %v", err)
 	}
 }

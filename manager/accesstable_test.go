@@ -66,10 +66,11 @@ func tableCallers(t *testing.T, m1, peer *running) []tableCaller {
 			tableCaller{column, foreign, others, peer.Raft().ID})
 	}
 	var expiring *ca.Identity
-	for role := range model.AdminFull + 1 {
-		expiring = m1.issue(t, "late", role, time.Second)
-		add(role.String(), m1.issue(t, "ann", role, time.Hour), m1.issue(t, "gone", role, time.Hour), expiring,
-			other.issue(t, "ann", role, time.Hour), 0)
+	forStack := model.AdminRights{Scope: &model.StackScope{Stacks: []string{"shop"}}}
+	for _, r := range []model.AdminRights{{Role: model.AdminReadOnly}, forStack, {Role: model.AdminOperator}, {Role: model.AdminFull}} {
+		expiring = m1.issueWith(t, "late", r, time.Second)
+		add(r.RoleName(), m1.issueWith(t, "ann", r, time.Hour), m1.issueWith(t, "gone", r, time.Hour), expiring,
+			other.issueWith(t, "ann", r, time.Hour), 0)
 	}
 	m1.revoke(t, "gone")
 	remove := func(id *ca.Identity) *ca.Identity {
@@ -120,6 +121,10 @@ func (c tableCaller) request(method string, m *running) proto.Message {
 	switch method {
 	case pb.Control_Events_FullMethodName:
 		return &pb.EventsRequest{Until: timestamppb.Now()}
+	case pb.Control_CreateService_FullMethodName: // a certificate for stacks needs names of its own
+		return &pb.CreateServiceRequest{Spec: &pb.ServiceSpec{Name: "shop_"}}
+	case pb.Control_UpdateNetwork_FullMethodName:
+		return &pb.UpdateNetworkRequest{Spec: &pb.NetworkSpec{}}
 	case pb.CA_RotateRoot_FullMethodName:
 		return &pb.RotateRootRequest{CaCert: []byte("none")}
 	case pb.RaftMembership_Join_FullMethodName:

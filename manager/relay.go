@@ -126,7 +126,7 @@ func (s *relayServer) callOnce(ctx context.Context, n model.Node) (relay.Stream,
 	if n.Status.State != model.NodeReady {
 		return nil, status.Errorf(codes.Unavailable, "node %s is %s", n.Name(), n.Status.State)
 	}
-	q := s.question(ctx)
+	q := s.question(ctx, n)
 	key, back := callBackKey{n.ID, q.Id}, callBack{make(chan relay.Stream, 1), ctx.Done()}
 	s.expected.Store(key, back)
 	ask, done := s.m.askNodes()
@@ -140,18 +140,23 @@ func (s *relayServer) callOnce(ctx context.Context, n model.Node) (relay.Stream,
 }
 
 // question describes the caller of ctx for a node.
-func (s *relayServer) question(ctx context.Context) *pb.CallBackQuestion {
+func (s *relayServer) question(ctx context.Context, n model.Node) *pb.CallBackQuestion {
 	p := rpcauth.Peer(ctx)
 	self, _ := s.m.View().Node(s.m.cfg.Identity.NodeID())
 	q := &pb.CallBackQuestion{
-		Id: rand.Text(), Manager: s.m.cfg.AdvertiseAddr, Role: wire.AdminRoleToProto(rpcauth.Role(ctx)),
+		Id: rand.Text(), Manager: s.m.cfg.AdvertiseAddr,
 		From: p.From + " via " + self.Name(), Observer: p.Access == ca.SocketObserver,
 	}
+	rights := rpcauth.Rights(ctx)
+	if n.Description.FeatureLevel < model.StackScopeLevel { // it would refuse the role, so the holder can only read there
+		rights.Scope = nil
+	}
 	if p.IsNode() { // the manager makes the calls itself
-		q.Role, q.From = wire.AdminRoleToProto(model.AdminFull), p.Actor()+" via "+self.Name()
+		rights.Role, q.From = model.AdminFull, p.Actor()+" via "+self.Name()
 	} else if !p.Local {
 		q.Name, q.Cert, q.Until = string(p.Node), p.Record, timestamppb.New(p.Until)
 	}
+	q.Role, q.Scope = wire.AdminRightsToProto(rights)
 	return q
 }
 

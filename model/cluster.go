@@ -212,6 +212,7 @@ type AdminCert struct {
 	Meta     Meta
 	Name     string // of the holder, who may have several certificates
 	Role     AdminRole
+	Scope    *StackScope `json:",omitempty"` // with it, Role is AdminReadOnly
 	Expires  time.Time
 	Revoked  bool
 	IssuedBy string // the actor, as in events
@@ -219,7 +220,27 @@ type AdminCert struct {
 }
 
 func (c AdminCert) String() string {
-	return fmt.Sprintf("admin-cert %s role=%s expires=%s", c.Name, c.Role, c.Expires.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("admin-cert %s role=%s expires=%s", c.Name, c.Rights().RoleName(), c.Expires.UTC().Format(time.RFC3339))
+}
+
+// Rights returns what the holder may do.
+func (c AdminCert) Rights() AdminRights { return AdminRights{c.Role, c.Scope} }
+
+// AdminRights are those of a role, and the control of some stacks.
+type AdminRights struct {
+	Role  AdminRole
+	Scope *StackScope // nil if the role is all
+}
+
+// StackRole is the name that users see in place of the role of a certificate with a scope.
+const StackRole = "stack"
+
+// RoleName returns the name of the role, or StackRole.
+func (r AdminRights) RoleName() string {
+	if r.Scope != nil {
+		return StackRole
+	}
+	return r.Role.String()
 }
 
 // ValidateAdminName checks the name of the holder of an admin certificate. X.509 limits its length.

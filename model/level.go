@@ -90,6 +90,8 @@ const (
 	DataLevel = 12
 	// PlanLevel is the level from which a log entry of the leader's plan applies whole, or not at all.
 	PlanLevel = 12
+	// StackScopeLevel is the level from which nodes keep the holder of a certificate within its stacks.
+	StackScopeLevel = 12
 )
 
 // AgentLevel returns the feature level that a node needs to run the task, or 0 if every node can. An agent of a lower

@@ -73,7 +73,7 @@ func (d *driver) changeTokens() {
 
 func (d *driver) changeAdminCerts() {
 	name := d.newName("ci")
-	_, _, _, _ = ca.IssueAdminCert(d.ctx, d.admin, &pb.IssueAdminCertRequest{Name: name, Role: pb.AdminRole_ADMIN_ROLE_OPERATOR})
+	_, _, _ = ca.IssueAdminCert(d.ctx, d.admin, &pb.IssueAdminCertRequest{Name: name, Role: pb.AdminRole_ADMIN_ROLE_OPERATOR})
 	if d.flag("revoke", 2) {
 		_, _ = pb.NewAccessClient(d.admin).RevokeAdminCerts(d.ctx, &pb.RevokeAdminCertsRequest{Ref: name})
 	}

@@ -28,6 +28,33 @@ type pathsAsker interface {
 
 // FindPaths asks all nodes whether they have paths.
 func (s *Server) FindPaths(ctx context.Context, req *pb.FindPathsRequest) (*pb.FindPathsResponse, error) {
+	var forbidden []int
+	paths := req.GetPaths()
+	req.Paths = nil
+	for i, p := range paths {
+		switch err := checkPath(ctx, p); {
+		case err == nil:
+			req.Paths = append(req.Paths, p)
+		case req.GetCreate() || req.GetChoose() || len(paths) > limits.BindsInReport:
+			return nil, err
+		default:
+			forbidden = append(forbidden, i)
+		}
+	}
+	out, err := s.findPaths(ctx, req)
+	for _, n := range out.GetNodes() {
+		for _, i := range forbidden {
+			if i <= min(len(n.States), len(n.Details)) { // a node that has not answered has neither
+				n.States = slices.Insert(n.States, i, pb.PathState_PATH_STATE_FORBIDDEN)
+				n.Details = slices.Insert(n.Details, i, &pb.PathDetails{})
+			}
+		}
+	}
+	return out, err
+}
+
+// findPaths is FindPaths for any paths, whoever the caller is.
+func (s *Server) findPaths(ctx context.Context, req *pb.FindPathsRequest) (*pb.FindPathsResponse, error) {
 	bad := func(p string) bool { return !path.IsAbs(p) || len(p) > limits.PathBytes }
 	if len(req.GetPaths()) > limits.BindsInReport || slices.ContainsFunc(req.GetPaths(), bad) {
 		return nil, status.Errorf(codes.InvalidArgument, "expected at most %d absolute paths of up to %d bytes",

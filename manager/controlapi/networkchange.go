@@ -19,7 +19,7 @@ import (
 func (s *Server) changeSettings(ctx context.Context, req *pb.UpdateNetworkRequest) (*pb.Network, error) {
 	var id model.NetworkID
 	v, err := s.update(ctx, nil, req.GetVersion(), func(v *state.State) (edit, error) {
-		n, err := found(v.FindNetwork(req.GetRef()))
+		n, err := findOwn(ctx, v, (*state.State).FindNetwork, req.GetRef())
 		if err != nil {
 			return edit{}, err
 		}

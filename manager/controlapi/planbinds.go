@@ -9,6 +9,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
@@ -37,6 +38,9 @@ func (s *Server) PlanBinds(ctx context.Context, req *pb.PlanBindsRequest) (*pb.P
 	}
 	paths := map[string]bool{}
 	for _, planned := range services {
+		if err := checkBinds(ctx, planned); err != nil {
+			return nil, err
+		}
 		for source, compared := range binds.Paths(planned.Spec.Task) {
 			paths[source] = paths[source] || compared
 			paths[path.Dir(source)] = paths[path.Dir(source)] // a new folder prefers the node with its parent
@@ -67,6 +71,19 @@ func (s *Server) PlanBinds(ctx context.Context, req *pb.PlanBindsRequest) (*pb.P
 		out.Moves[service] = string(node)
 	}
 	return out, nil
+}
+
+// checkBinds refuses a service with a bind mount that the caller may not have.
+func checkBinds(ctx context.Context, s scheduler.DeployedService) (err error) {
+	for _, m := range s.Spec.Task.Mounts {
+		if m.Type == model.MountBind {
+			err = cmp.Or(err, checkPath(ctx, m.Source))
+		}
+	}
+	for _, b := range s.Binds {
+		err = cmp.Or(err, checkPath(ctx, b.Path))
+	}
+	return cmp.Or(err, rpcauth.CheckOwn(ctx, "service", s.Spec.Name))
 }
 
 func deployedService(m *pb.PlannedService) (scheduler.DeployedService, error) {

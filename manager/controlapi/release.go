@@ -21,6 +21,9 @@ import (
 
 func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*pb.Service, error) {
 	v, svc, err := lookUp(ctx, s, (*state.State).FindService, req.GetService())
+	if err == nil {
+		err = checkMayChange(ctx, v, svc)
+	}
 	var node model.Node
 	if err == nil && req.GetNode() != "" {
 		node, err = found(v.FindNode(req.GetNode()))
@@ -30,6 +33,9 @@ func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*
 	}
 	plan, err := planRelease(v, state.ReleaseSlot{Service: svc.ID, Slot: req.GetSlot(), Node: node.ID, Stop: req.GetStop()})
 	if err != nil {
+		return nil, err
+	}
+	if err := s.checkScope(ctx, plan.Commands); err != nil { // before any folder changes
 		return nil, err
 	}
 	// The new node gets its folders first, because a task may start there at once.
@@ -69,7 +75,7 @@ func (s *Server) chooseFolders(ctx context.Context, v *state.State, t *model.Tas
 	slot, _ := v.Slot(t.Service, t.Slot)
 	name, restores := volumeplacement.In(v).Name(node), slot.Node != "" && v.Shared().Node(slot.Node) == nil
 	for _, m := range binds.Watched(t.Spec) {
-		found, _ := s.FindPaths(ctx, &pb.FindPathsRequest{ // an error leaves no states
+		found, _ := s.findPaths(ctx, &pb.FindPathsRequest{ // an error leaves no states
 			Paths: []string{m.Source}, Node: string(node), Create: !m.ReadOnly && !binds.NamesFile(m), Choose: !m.ReadOnly,
 		})
 		switch states := found.GetNodes()[string(node)].GetStates(); {
@@ -99,6 +105,6 @@ func (s *Server) leaveFolders(ctx context.Context, before *state.State, t *model
 	}
 	req.LeftFor = cmp.Or(req.LeftFor, "another node")
 	if req.Paths != nil && slot.Node != "" && slot.Node != to {
-		_, _ = s.FindPaths(ctx, req)
+		_, _ = s.findPaths(ctx, req)
 	}
 }

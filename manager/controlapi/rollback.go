@@ -21,7 +21,7 @@ func (s *Server) RollbackService(ctx context.Context, req *pb.ObjectRef) (*pb.Se
 		warnings []string
 	)
 	v, err := s.update(ctx, nil, 0, func(v *state.State) (e edit, err error) {
-		svc, err = found(v.FindService(req.GetRef()))
+		svc, err = findOwn(ctx, v, (*state.State).FindService, req.GetRef())
 		if err != nil {
 			return e, err
 		}

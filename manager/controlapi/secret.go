@@ -12,6 +12,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/spec/secrets"
 	"github.com/swarmnet/swarmnet/manager/repeats"
@@ -34,6 +35,9 @@ func (s *Server) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.P
 	if err != nil {
 		return nil, err
 	}
+	if err := rpcauth.CheckOwn(ctx, cmd.Secret.Kind.String(), cmd.Secret.Name); err != nil { // "unchanged" confirms a guess
+		return nil, err
+	}
 	before, err := s.read(ctx)
 	if err != nil {
 		return nil, err
@@ -46,10 +50,14 @@ func (s *Server) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.P
 	if err := cmp.Or(Rejection(result), checkSecretBytes(before, after)); err != nil {
 		return nil, err
 	}
-	if result.Changed && !req.GetDryRun() {
-		if after, result, err = s.write(ctx, cmd); err != nil {
-			return nil, err
-		}
+	switch {
+	case result.Changed && req.GetDryRun():
+		err = s.checkScope(ctx, []state.Command{cmd})
+	case result.Changed:
+		after, result, err = s.write(ctx, cmd)
+	}
+	if err != nil {
+		return nil, err
 	}
 	old, existed := before.SecretByName(cmd.Secret.Kind, cmd.Secret.Name)
 	now, _ := after.SecretByName(cmd.Secret.Kind, cmd.Secret.Name)
@@ -177,7 +185,11 @@ func (s *Server) findSecret(ctx context.Context, k pb.SecretKind, ref string) (m
 	if err != nil {
 		return model.Secret{}, err
 	}
-	return found(v.FindSecret(kind, ref))
+	secret, err := found(v.FindSecret(kind, ref))
+	if err != nil {
+		return secret, err
+	}
+	return secret, rpcauth.CheckOwn(ctx, kind.String(), secret.Name)
 }
 
 func (s *Server) GetSecret(ctx context.Context, req *pb.GetSecretRequest) (*pb.Secret, error) {
@@ -213,6 +225,9 @@ func (s *Server) RemoveSecret(ctx context.Context, req *pb.RemoveSecretRequest) 
 func (s *Server) SetServiceLogin(ctx context.Context, req *pb.SetServiceLoginRequest,
 ) (*pb.SetServiceLoginResponse, error) {
 	v, svc, err := lookUp(ctx, s, (*state.State).FindService, req.GetService())
+	if err == nil {
+		err = checkMayChange(ctx, v, svc)
+	}
 	if err != nil {
 		return nil, err
 	}

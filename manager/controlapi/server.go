@@ -79,12 +79,19 @@ func New(b Backend) *Server { return &Server{b: b} }
 // results are dropped.
 func (s *Server) write(ctx context.Context, cmd state.Command, further ...state.Command,
 ) (*state.State, state.Result, error) {
+	cmds := append([]state.Command{cmd}, further...)
+	if err := s.checkScope(ctx, cmds); err != nil {
+		return nil, state.Result{}, err
+	}
+	if err := checkNamesAreFree(s.b.View(), cmd); err != nil {
+		return nil, state.Result{}, err
+	}
 	done, err := s.reserve(cmd)
 	if err != nil {
 		return nil, state.Result{}, err
 	}
 	defer done()
-	results, err := s.b.Propose(ctx, actor(ctx), append([]state.Command{cmd}, further...)...)
+	results, err := s.b.Propose(ctx, actor(ctx), cmds...)
 	if err != nil {
 		return nil, state.Result{}, err
 	}
@@ -96,6 +103,9 @@ func (s *Server) write(ctx context.Context, cmd state.Command, further ...state.
 func (s *Server) writeAll(ctx context.Context, cmds []state.Command) error {
 	if len(cmds) == 0 {
 		return nil
+	}
+	if err := s.checkScope(ctx, cmds); err != nil {
+		return err
 	}
 	results, err := s.b.Propose(ctx, actor(ctx), cmds...)
 	for _, r := range results {
@@ -202,12 +212,12 @@ func found[T any](v T, r *state.Rejection) (T, error) {
 	return v, rejected(r)
 }
 
-// lookUp reads the state, and finds an object in it with one of its Find methods.
+// lookUp reads the state, and finds an object in it with findOwn.
 func lookUp[T any](ctx context.Context, s *Server, find func(*state.State, string) (T, *state.Rejection), ref string,
 ) (v *state.State, object T, err error) {
 	v, err = s.read(ctx)
 	if err == nil {
-		object, err = found(find(v, ref))
+		object, err = findOwn(ctx, v, find, ref)
 	}
 	return v, object, err
 }

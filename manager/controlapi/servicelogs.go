@@ -16,6 +16,7 @@ import (
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
 	"github.com/swarmnet/swarmnet/internal/util/panics"
+	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -63,7 +64,7 @@ func (s *Server) ServiceLogs(req *pb.ServiceLogsRequest, stream pb.Control_Servi
 			ref = string(only.In())
 		}
 	}
-	service, err := found(v.FindService(ref))
+	service, err := findOwn(stream.Context(), v, (*state.State).FindService, ref)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/spec/limits"
 	"github.com/swarmnet/swarmnet/internal/storage/binds"
 	"github.com/swarmnet/swarmnet/manager/fanout"
@@ -105,6 +106,9 @@ func (s *Server) addSizes(ctx context.Context, ask SizesFunc, volumes []*pb.Clus
 func (s *Server) ForgetVolume(ctx context.Context, req *pb.ForgetVolumeRequest) (*pb.ForgetVolumeResponse, error) {
 	if err := model.ValidateVolumeName(req.GetName()); err != nil {
 		return nil, status.Error(codes.InvalidArgument, err.Error())
+	}
+	if err := rpcauth.CheckOwn(ctx, "volume", req.GetName()); err != nil {
+		return nil, err
 	}
 	v, err := s.read(ctx)
 	if err != nil {

@@ -96,7 +96,7 @@ var storedKinds = []kind{
 		table:       func(s *State) *table[*item[model.AdminCert]] { return &s.adminCerts },
 		idAndMeta:   func(v *model.AdminCert) (string, *model.Meta) { return v.ID, &v.Meta },
 		displayName: func(v model.AdminCert) string { return v.Name },
-		eventFields: []string{"Revoked"},
+		eventFields: []string{"Revoked", "Scope"},
 	},
 	&kindOf[model.Slot, *pb.Slot]{
 		name: KindSlot, toProto: wire.SlotToProto, fromProto: wire.SlotFromProto,

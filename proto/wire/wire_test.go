@@ -144,6 +144,9 @@ func roundTrip[T any, M interface {
 		if set, ok := any(&v).(*model.AssignmentSet); ok {
 			identify(set)
 		}
+		if c, ok := any(&v).(*model.AdminCert); ok && c.Scope != nil {
+			c.Role = model.AdminReadOnly
+		}
 		b, err := proto.Marshal(to(v))
 		if err != nil {
 			rt.Fatal(err)

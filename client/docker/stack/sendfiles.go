@@ -41,7 +41,7 @@ func (p *Plan) sendFile(s *compose.Service, m compose.Bind, nodes []ops.Node, an
 	_, wasBound := bindOf(was, m.Source)
 	mayHaveIt := func(n ops.Node) bool {
 		if state := answers[n.ID].state; state != pb.PathState_PATH_STATE_UNSPECIFIED {
-			return state != pb.PathState_PATH_STATE_MISSING
+			return state != pb.PathState_PATH_STATE_MISSING && state != pb.PathState_PATH_STATE_FORBIDDEN
 		}
 		return wasBound || isReady(&n)
 	}

@@ -98,17 +98,23 @@ func belongsTo(v *pb.Volume, stack string) bool {
 }
 
 // checkMayRemove returns an error if a node does not let the caller delete volumes. Only the node knows that, so it is
-// asked to delete one that does not exist.
+// asked to delete one that does not exist. Its name begins like the real one, which a certificate for stacks goes by.
 func checkMayRemove(ctx context.Context, c ops.Client, volumes []nodeVolume) error {
-	asked := map[model.NodeID]bool{}
+	asked := map[nodeVolume]bool{}
+	check := "permission-check-" + model.NewID()
 	for _, v := range volumes {
-		if asked[v.node] {
+		probe := v
+		probe.name = check
+		if stack := model.StackOfName(v.name); stack != "" {
+			probe.name = stack + "_" + check
+		}
+		if asked[probe] {
 			continue
 		}
-		asked[v.node] = true
-		v.name = "permission-check-" + model.NewID()
-		if err := v.delete(ctx, c); err != nil {
-			return explained("delete volumes on "+v.nodeName+", so nothing is removed", err)
+		asked[probe] = true
+		if err := probe.delete(ctx, c); err != nil {
+			reason := strings.ReplaceAll(ops.Message(err), probe.name, v.name)
+			return explained("delete volumes on "+v.nodeName+", so nothing is removed", status.Error(status.Code(err), reason))
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/filter"
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
+	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
@@ -24,6 +26,7 @@ func (a *app) adminCertCmd() *cobra.Command {
 	var (
 		out, name, role string
 		expiry          time.Duration
+		stacks, allow   []string
 	)
 	cmd := group(&cobra.Command{Use: "admin-cert", Short: "Create, list, renew and revoke admin certificates"})
 	unknown := cmd.RunE
@@ -31,24 +34,44 @@ func (a *app) adminCertCmd() *cobra.Command {
 		if len(args) > 0 {
 			return unknown(cmd, args)
 		}
-		if !slices.ContainsFunc([]string{"name", "role", "expiry"}, cmd.Flags().Changed) {
+		if !slices.ContainsFunc([]string{"name", "role", "expiry", "stack", "allow"}, cmd.Flags().Changed) {
 			return a.writeAdminCert(cmd.Context(), out, nil)
 		}
-		r, err := model.ParseAdminRole(role)
+		rights, err := parseRights(role, stacks, allow)
+		if rights.Scope != nil && cmd.Flags().Changed("role") {
+			err = errors.New("a certificate has either --role or --stack: leave one out")
+		}
 		if err := cmp.Or(err, model.ValidateAdminName(name)); err != nil {
 			return usageError{err}
 		}
-		return a.writeAdminCert(cmd.Context(), out,
-			&pb.IssueAdminCertRequest{Name: name, Role: wire.AdminRoleToProto(r), Expiry: durationpb.New(expiry)})
+		req := &pb.IssueAdminCertRequest{Name: name, Expiry: durationpb.New(expiry)}
+		req.Role, req.Scope = wire.AdminRightsToProto(rights)
+		return a.writeAdminCert(cmd.Context(), out, req)
 	}
 	fl := cmd.Flags()
 	fl.StringVarP(&out, "output", "o", "swarmnet-admin", "directory to create")
 	fl.StringVar(&name, "name", model.DefaultAdminName, "name of the holder, for events and for revoking")
 	fl.StringVar(&role, "role", model.AdminFull.String(), "read-only, operator or admin")
 	fl.DurationVar(&expiry, "expiry", model.DefaultAdminCertExpiry, "lifetime of the certificate")
+	fl.StringArrayVar(&stacks, "stack", nil, "control only this stack, or those that match a pattern, in place of a role")
+	fl.StringArrayVar(&allow, "allow", nil,
+		"let those stacks use a network, secret, config, volume, port, bind or label, as KIND=NAME")
+	a.mustCompleteFlag(cmd, "stack", a.complete(0, stackNames))
+	kinds := ordered.Map(model.GrantKinds(), func(k model.GrantKind) string { return string(k.Of("")) })
+	a.mustCompleteFlag(cmd, "allow", cobra.FixedCompletions(kinds, cobra.ShellCompDirectiveNoFileComp|cobra.ShellCompDirectiveNoSpace))
 	a.mustCompleteFlag(cmd, "role", cobra.FixedCompletions(adminRoles, cobra.ShellCompDirectiveNoFileComp))
 	cmd.AddCommand(a.adminCertLsCmd(), a.adminCertRenewCmd(), a.adminCertRevokeCmd())
 	return cmd
+}
+
+// parseRights reads the flags of a new certificate.
+func parseRights(role string, stacks, allow []string) (model.AdminRights, error) {
+	if stacks == nil && allow == nil {
+		r, err := model.ParseAdminRole(role)
+		return model.AdminRights{Role: r}, err
+	}
+	scope := model.StackScope{Stacks: stacks, Allow: ordered.Map(allow, func(g string) model.Grant { return model.Grant(g) })}
+	return model.AdminRights{Scope: &scope}, scope.Validate()
 }
 
 // writeAdminCert makes the directory first, so that a wrong path leaves no record in the cluster.
@@ -60,24 +83,25 @@ func (a *app) writeAdminCert(ctx context.Context, dir string, req *pb.IssueAdmin
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return fmt.Errorf("cannot make a new directory for the certificate (%w): name another with --output", err)
 	}
-	cert, key, root, err := ca.IssueAdminCert(ctx, conn, req)
+	c, key, err := ca.IssueAdminCert(ctx, conn, req)
 	if err != nil {
 		os.Remove(dir)
 		return err
 	}
-	files := map[string][]byte{"cert.pem": cert, "key.pem": key, "ca.pem": root}
+	files := map[string][]byte{"cert.pem": c.GetCert(), "key.pem": key, "ca.pem": c.GetRoot()}
 	if err := writeFiles(dir, files); err != nil {
 		return err
 	}
 	if err := syncName(dir); err != nil {
 		return err
 	}
+	a.notes(c.GetNotes())
 	fmt.Fprintln(a.stdout, dir)
 	return nil
 }
 
 // adminCertRow is a line of `cluster admin-cert ls`.
-type adminCertRow struct{ ID, Name, Role, Status, Issued, IssuedBy, Expires string }
+type adminCertRow struct{ ID, Name, Role, Status, Issued, IssuedBy, Expires, Scope string }
 
 // listAdminCerts returns the certificates by name and age, and whether the cluster also accepts unlisted ones.
 func (a *app) listAdminCerts(ctx context.Context) (rows []adminCertRow, unlisted bool, err error) {
@@ -111,8 +135,12 @@ func (a *app) listAdminCerts(ctx context.Context) (rows []adminCertRow, unlisted
 		case c.Root != cluster.GetCa().GetDigest():
 			status = "old-root"
 		}
+		var scope string
+		if c.Scope != nil {
+			scope = c.Scope.String()
+		}
 		rows = append(rows, adminCertRow{
-			ID: c.ID, Name: c.Name, Role: c.Role.String(), Status: status, IssuedBy: c.IssuedBy,
+			ID: c.ID, Name: c.Name, Role: c.Rights().RoleName(), Scope: scope, Status: status, IssuedBy: c.IssuedBy,
 			Issued: c.Meta.CreatedAt.UTC().Format(time.RFC3339), Expires: c.Expires.UTC().Format(time.RFC3339),
 		})
 	}
@@ -129,13 +157,13 @@ cluster's root certificate was replaced since.`,
 		example: "  swarmnet cluster admin-cert ls --filter status=valid",
 		columns: []column[row]{
 			{"ID", "ID"}, {"NAME", "Name"}, {"ROLE", "Role"}, {"STATUS", "Status"}, {"EXPIRES", "Expires"},
-			{"ISSUED BY", "IssuedBy"},
+			{"ISSUED BY", "IssuedBy"}, {"SCOPE", "Scope"},
 		},
 		quiet: func(r row) string { return r.ID },
 		filters: filter.Table[row]{
 			"id":   filter.Prefix(func(r row) string { return r.ID }),
 			"name": filter.Equal(func(r row) string { return r.Name }),
-			"role": filter.OneOf(adminRoles, func(r row) string { return r.Role }),
+			"role": filter.OneOf(append(slices.Clip(adminRoles), model.StackRole), func(r row) string { return r.Role }),
 			"status": filter.OneOf([]string{"valid", "revoked", "expired", "old-root"},
 				func(r row) string { return r.Status }),
 			"issued-by": filter.Equal(func(r row) string { return r.IssuedBy }),

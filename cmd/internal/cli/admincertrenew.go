@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"google.golang.org/grpc/stats"
+	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
@@ -43,7 +44,7 @@ func (*expiryWarning) HandleConn(context.Context, stats.ConnStats)              
 func (a *app) adminCertRenewCmd() *cobra.Command {
 	var out string
 	cmd := &cobra.Command{Use: "renew NAME", Short: "Renew an admin certificate", Args: exactly("NAME"),
-		Long: `Create a certificate with the name, role and lifetime of the holder's latest one, in a new directory.
+		Long: `Create a certificate with the name, role or stacks, and lifetime of the holder's latest one, in a new directory.
 The old certificate stays valid until it expires or is revoked.`,
 		Example:           "  swarmnet cluster admin-cert renew alice -o alice-new",
 		ValidArgsFunction: a.completeHolders(),
@@ -75,6 +76,8 @@ func renewalOf(name string, certs []*pb.AdminCert) (*pb.IssueAdminCertRequest, e
 		case c.GetName() != name || c.GetRevoked():
 		case latest != nil && latest.GetRole() != c.GetRole():
 			return nil, fmt.Errorf("the certificates of %s have different roles: %s", name, create)
+		case latest != nil && !proto.Equal(latest.GetScope(), c.GetScope()):
+			return nil, fmt.Errorf("the certificates of %s have different stacks or grants: revoke the outdated ones by their ids", name)
 		case c.GetMeta().GetCreated() >= latest.GetMeta().GetCreated():
 			latest = c
 		}
@@ -84,5 +87,7 @@ func renewalOf(name string, certs []*pb.AdminCert) (*pb.IssueAdminCertRequest, e
 	}
 	life := latest.GetExpires().AsTime().Sub(latest.GetMeta().GetCreatedAt().AsTime())
 	life = max(life.Round(time.Minute), time.Minute) // the record is a moment younger than the certificate
-	return &pb.IssueAdminCertRequest{Name: name, Role: latest.GetRole(), Expiry: durationpb.New(life)}, nil
+	return &pb.IssueAdminCertRequest{
+		Name: name, Role: latest.GetRole(), Scope: latest.GetScope(), Expiry: durationpb.New(life),
+	}, nil
 }

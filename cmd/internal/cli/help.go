@@ -129,8 +129,13 @@ The roles:
   - operator also changes services and networks. A service can run any program as root on any node.
   - admin also manages nodes, the cluster's settings, tokens, keys, backups and certificates.
 
+With --stack, the holder is read-only, but has full control of those stacks: of all that is named
+STACK_…. It can do nothing to another stack or to a host. Each refusal names the --allow that it lacks.
+
 Docker has no such command.`,
 		example: `  swarmnet cluster admin-cert --name alice --role operator --expiry 720h -o alice
+  swarmnet cluster admin-cert --name ci --stack shop -o ci
+  swarmnet cluster admin-cert --name previews --stack 'pr[0-9]*' --allow network=proxy -o previews
   swarmnet cluster admin-cert -o ~/.swarmnet
   swarmnet --host 192.0.2.1:4747 --cert-path ~/.swarmnet node ls`,
 	},

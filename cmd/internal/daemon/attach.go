@@ -46,7 +46,7 @@ func (s *localServer) attachClient(stream execStream, forRun bool) error {
 	if err := s.checkNotAdopted(start.GetRef()); err != nil {
 		return err
 	}
-	sb, err := s.findSandbox(a, start.GetRef())
+	sb, err := s.findSandboxToEnter(stream.Context(), a, start.GetRef())
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func (s transferServer) Dial(stream pb.Transfer_DialServer) error {
 	if err != nil {
 		return err
 	}
-	if a.OnHostNetwork(sb.ID) && rpcauth.Role(ctx) != model.AdminFull {
+	if a.OnHostNetwork(sb.ID) && rpcauth.Rights(ctx).Role != model.AdminFull {
 		return status.Errorf(codes.PermissionDenied,
 			"%s uses the host's network, which needs the role admin", sb.Spec.Name)
 	}

@@ -49,6 +49,9 @@ func (s *localServer) Exec(stream execStream) error {
 func (s *localServer) exec(stream execStream, start *pb.ExecStart) error {
 	result := &pb.ExecExit{Code: exitCannotExecute} // unless it starts
 	if start.GetPrepared() != "" {
+		if err := s.d.execs.checkOwn(stream.Context(), start.GetPrepared()); err != nil {
+			return err
+		}
 		if err := s.d.execs.markRunning(start.GetPrepared()); err != nil {
 			return err
 		}
@@ -96,7 +99,7 @@ func (s *localServer) findRunningSandbox(ctx context.Context, ref string,
 	if err := s.checkNotAdopted(ref); err != nil {
 		return nil, sb, err
 	}
-	if sb, err = s.findSandbox(a, ref); err == nil && sb.State != model.SandboxRunning {
+	if sb, err = s.findSandboxToEnter(ctx, a, ref); err == nil && sb.State != model.SandboxRunning {
 		err = notRunningError(sb)
 	}
 	return a, sb, err

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/rpc/relay"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -30,6 +31,7 @@ type execTable struct {
 
 type preparedExec struct {
 	*pb.PreparedExec
+	service   string               // of its task; empty in a standalone container
 	idleSince time.Time            // the time of its preparation or its end
 	resize    func(*pb.WindowSize) // nil unless its process runs
 }
@@ -48,14 +50,20 @@ func (s *localServer) PrepareExec(ctx context.Context, start *pb.ExecStart) (*pb
 		node = m.id.NodeID()
 	}
 	start.Ref, start.Prepared = string(sb.ID), relay.NewExecID(node) // Prepared is the command's id
-	return s.d.execs.add(start, time.Now())
+	return s.d.execs.add(start, serviceOfTask(sb), time.Now())
 }
 
-func (s *localServer) GetExec(_ context.Context, req *pb.ObjectRef) (*pb.PreparedExec, error) {
+func (s *localServer) GetExec(ctx context.Context, req *pb.ObjectRef) (*pb.PreparedExec, error) {
+	if err := s.d.execs.checkOwn(ctx, req.GetRef()); err != nil {
+		return nil, err
+	}
 	return s.d.execs.update(req.GetRef(), func(*preparedExec) {})
 }
 
-func (s *localServer) ResizeExec(_ context.Context, req *pb.ResizeExecRequest) (*pb.PreparedExec, error) {
+func (s *localServer) ResizeExec(ctx context.Context, req *pb.ResizeExecRequest) (*pb.PreparedExec, error) {
+	if err := s.d.execs.checkOwn(ctx, req.GetId()); err != nil {
+		return nil, err
+	}
 	var resize func(*pb.WindowSize)
 	m, err := s.d.execs.update(req.GetId(), func(x *preparedExec) { x.Start.Size, resize = req.GetSize(), x.resize })
 	if resize != nil {
@@ -65,7 +73,7 @@ func (s *localServer) ResizeExec(_ context.Context, req *pb.ResizeExecRequest) (
 }
 
 // add stores a command. If the table is full, the one that has ended first makes room.
-func (t *execTable) add(start *pb.ExecStart, now time.Time) (*pb.PreparedExec, error) {
+func (t *execTable) add(start *pb.ExecStart, service string, now time.Time) (*pb.PreparedExec, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var oldest *preparedExec
@@ -85,7 +93,7 @@ func (t *execTable) add(start *pb.ExecStart, now time.Time) (*pb.PreparedExec, e
 	default:
 		delete(t.byID, oldest.Id)
 	}
-	x := &preparedExec{PreparedExec: &pb.PreparedExec{Id: start.GetPrepared(), Start: start}, idleSince: now}
+	x := &preparedExec{PreparedExec: &pb.PreparedExec{Id: start.GetPrepared(), Start: start}, service: service, idleSince: now}
 	t.byID[x.Id] = x
 	return proto.CloneOf(x.PreparedExec), nil
 }
@@ -100,6 +108,15 @@ func (t *execTable) update(id string, f func(*preparedExec)) (*pb.PreparedExec, 
 	}
 	f(x)
 	return proto.CloneOf(x.PreparedExec), nil
+}
+
+// checkOwn refuses a command outside the stacks of the caller's certificate.
+func (t *execTable) checkOwn(ctx context.Context, id string) error {
+	var service string
+	if _, err := t.update(id, func(x *preparedExec) { service = x.service }); err != nil {
+		return err
+	}
+	return rpcauth.CheckOwn(ctx, "service", service)
 }
 
 // markRunning marks a command as running. It refuses a second start.

@@ -15,7 +15,7 @@ func TestExecTableIsBoundedAndKeepsWhatRuns(t *testing.T) {
 	var table execTable
 	now := time.Now()
 	add := func(id string, at time.Time) error {
-		_, err := table.add(&pb.ExecStart{Prepared: id}, at)
+		_, err := table.add(&pb.ExecStart{Prepared: id}, "", at)
 		return err
 	}
 	want := func(what string, err error, code codes.Code) {

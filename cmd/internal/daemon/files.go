@@ -33,7 +33,7 @@ func (s *localServer) withFiles(ctx context.Context, at *pb.FileRef, use func(co
 	if err := s.checkNotAdopted(at.GetRef()); err != nil {
 		return err
 	}
-	sb, err := s.findSandbox(a, at.GetRef())
+	sb, err := s.findSandboxToEnter(ctx, a, at.GetRef())
 	if err != nil {
 		return err
 	}

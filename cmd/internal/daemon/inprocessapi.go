@@ -100,12 +100,12 @@ func (a *inProcessAPI) close() {
 // managerAdmins implements rpcauth.Admins with the manager that runs at the time of each call.
 type managerAdmins struct{ d *daemon }
 
-func (a managerAdmins) RoleOf(ctx context.Context, p ca.Peer) (model.AdminRole, error) {
+func (a managerAdmins) RightsOf(ctx context.Context, p ca.Peer) (model.AdminRights, error) {
 	m, err := a.d.manager()
 	if err != nil {
-		return 0, err
+		return model.AdminRights{}, err
 	}
-	return m.RoleOf(ctx, p)
+	return m.RightsOf(ctx, p)
 }
 
 func (a managerAdmins) Changed() <-chan struct{} {

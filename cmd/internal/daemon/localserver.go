@@ -308,13 +308,17 @@ func (s *localServer) Logs(req *pb.LogsRequest, stream grpc.ServerStreamingServe
 		return err
 	}
 	sb, err := s.findSandbox(a, req.GetTask())
-	onlyTasks := rpcauth.Role(stream.Context()) == model.AdminOperator // as in ServiceLogs
+	rights := rpcauth.Rights(stream.Context())
+	onlyTasks := rights.Role == model.AdminOperator || rights.Scope != nil // as in ServiceLogs
 	if err != nil && (onlyTasks || status.Code(err) != codes.NotFound) {
 		return err
 	}
 	if onlyTasks && serviceOfTask(sb) == "" {
 		return status.Errorf(codes.PermissionDenied,
 			"%s is no task of a service, so its logs need the role admin: ask an admin for such a certificate", sb.Spec.Name)
+	}
+	if err := checkOwnTask(stream.Context(), sb); err != nil {
+		return err
 	}
 	id := cmp.Or(sb.ID, model.TaskID(req.GetTask())) // a task that is not listed may still have a log
 	sendHeaders(stream)

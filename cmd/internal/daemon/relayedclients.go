@@ -30,7 +30,7 @@ func (d *daemon) registerNodeAPI(s *grpc.Server) {
 // manager, and serves the node's API on it in the background. The stream has its own TCP connection, so that heartbeats
 // do not queue behind a transfer.
 func (m *member) callBack(ctx context.Context, q *pb.CallBackQuestion) error {
-	role, err := wire.AdminRoleFromProto(q.GetRole())
+	rights, err := wire.AdminRightsFromProto(q)
 	if err != nil {
 		return err
 	}
@@ -62,20 +62,20 @@ func (m *member) callBack(ctx context.Context, q *pb.CallBackQuestion) error {
 		Subject: ca.Subject{Kind: ca.KindAdmin, Node: model.NodeID(q.GetName()), Record: q.GetCert()},
 		Local:   q.GetName() == "", Until: q.GetUntil().AsTime(), From: q.GetFrom(),
 	}
-	// The guard asks fixedRole only about clients with a certificate. A Local one has the rights of its socket.
+	// The guard asks fixedRights only about clients with a certificate. A Local one has the rights of its socket.
 	switch {
 	case q.GetObserver():
 		client.Access = ca.SocketObserver
-	case client.Local && role != model.AdminFull:
+	case client.Local && rights.Role != model.AdminFull:
 		client.Access = ca.SocketReadOnly
 	}
-	go relay.Serve(m.d.relayedServer(client, role), stream, endStream)
+	go relay.Serve(m.d.relayedServer(client, rights), stream, endStream)
 	return nil
 }
 
 // relayedServer returns a server that attributes all calls to client, whatever their headers say.
-func (d *daemon) relayedServer(client ca.Peer, role model.AdminRole) *grpc.Server {
-	guard := rpcauth.Guard{Rules: rpcauth.API(), Admins: fixedRole(role), Audit: d.auditCalls(), Veto: d.vetoRelayed}
+func (d *daemon) relayedServer(client ca.Peer, rights model.AdminRights) *grpc.Server {
+	guard := rpcauth.Guard{Rules: rpcauth.API(), Admins: fixedRights(rights), Audit: d.auditCalls(), Veto: d.vetoRelayed}
 	identify := grpc.InTapHandle(func(ctx context.Context, _ *tap.Info) (context.Context, error) {
 		return peer.NewContext(ctx, &peer.Peer{AuthInfo: ca.AuthInfo{Peer: client}}), nil
 	})
@@ -84,15 +84,15 @@ func (d *daemon) relayedServer(client ca.Peer, role model.AdminRole) *grpc.Serve
 	return s
 }
 
-// fixedRole implements rpcauth.Admins for a relayed client. The role never changes, because the manager ends the stream
+// fixedRights implements rpcauth.Admins for a relayed client. They never change, because the manager ends the stream
 // when the client's certificate stops being valid.
-type fixedRole model.AdminRole
+type fixedRights model.AdminRights
 
-func (r fixedRole) RoleOf(context.Context, ca.Peer) (model.AdminRole, error) {
-	return model.AdminRole(r), nil
+func (r fixedRights) RightsOf(context.Context, ca.Peer) (model.AdminRights, error) {
+	return model.AdminRights(r), nil
 }
 
-func (fixedRole) Changed() <-chan struct{} { return nil }
+func (fixedRights) Changed() <-chan struct{} { return nil }
 
 // socketOnlyMethods are refused to relayed clients. They would cut their own connection, or are meant for programs on
 // the host.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/agent"
 	"github.com/swarmnet/swarmnet/agent/local"
+	"github.com/swarmnet/swarmnet/internal/auth/rpcauth"
 	"github.com/swarmnet/swarmnet/internal/storage/inventory"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
@@ -184,6 +185,9 @@ func (s imagesServer) ForceRemoveVolume(ctx context.Context, req *pb.ObjectRef) 
 }
 
 func (s imagesServer) removeVolume(ctx context.Context, name string, force bool) error {
+	if err := rpcauth.CheckOwn(ctx, "volume", name); err != nil {
+		return err
+	}
 	a, err := s.d.awaitAgent(ctx)
 	if err != nil {
 		return err

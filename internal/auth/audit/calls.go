@@ -46,6 +46,9 @@ func (l *Log) addCall(c rpcauth.Call, containerName func(ref string) string) {
 		Time: time.Now(), Record: "call", Actor: c.Peer.Actor(), From: c.Peer.From, Cert: c.Peer.AdminCert(),
 		Method: c.Method, Result: status.Code(c.Err).String(), Request: map[string]string{},
 	}
+	if c.Scope != nil {
+		r.Scope = c.Scope.String()
+	}
 	switch {
 	case c.Refused(): // other errors may quote a secret of the request
 		r.Detail = status.Convert(c.Err).Message()
@@ -100,7 +103,7 @@ func summarise(m protoreflect.Message, out map[string]string) {
 			continue
 		}
 		switch name := string(f.Name()); name {
-		case "spec", "start", "attachment", "container", "task",
+		case "spec", "start", "attachment", "container", "task", "scope", "stacks", "allow",
 			"ref", "name", "sandbox", "service", "network", "image", "command", "entrypoint", "args", "user", "signal",
 			"role", "to", "force", "rotate", "unlisted", "kind", "dry_run", "target":
 			switch {

@@ -31,6 +31,7 @@ type Record struct {
 	From  string `json:",omitempty"`
 	Via   string `json:",omitempty"`
 	Cert  string `json:",omitempty"`
+	Scope string `json:",omitempty"` // of a certificate for stacks, as its flags
 
 	Method  string            `json:",omitempty"`
 	Request map[string]string `json:",omitempty"`

@@ -164,22 +164,22 @@ func Renew(ctx context.Context, conn grpc.ClientConnInterface, id *Identity) err
 // AdminCert requests an admin certificate. It returns the certificate, its key and the root, PEM. The connection must
 // be to a local socket, or use an admin certificate.
 func AdminCert(ctx context.Context, conn grpc.ClientConnInterface) (cert, key, root []byte, err error) {
-	return IssueAdminCert(ctx, conn, nil)
+	c, key, err := IssueAdminCert(ctx, conn, nil)
+	return c.GetCert(), key, c.GetRoot(), err
 }
 
 // IssueAdminCert is AdminCert with a name and a role. It sets the field Csr of req. If req is nil, it asks for the
 // defaults, which managers of every version can sign.
 func IssueAdminCert(ctx context.Context, conn grpc.ClientConnInterface, req *pb.IssueAdminCertRequest,
-) (cert, key, root []byte, err error) {
+) (c *pb.Certificate, key []byte, err error) {
 	k, err := newKey()
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, nil, err
 	}
 	csr, err := request(k)
 	if err != nil {
-		return nil, nil, nil, err
+		return nil, nil, err
 	}
-	var c *pb.Certificate
 	if req == nil {
 		c, err = pb.NewCAClient(conn).AdminCert(ctx, &pb.RenewRequest{Csr: csr})
 	} else {
@@ -187,10 +187,10 @@ func IssueAdminCert(ctx context.Context, conn grpc.ClientConnInterface, req *pb.
 		c, err = pb.NewAccessClient(conn).IssueAdminCert(ctx, req)
 	}
 	if err != nil {
-		return nil, nil, nil, fmt.Errorf("cannot get an admin certificate: %w", plain(err))
+		return nil, nil, fmt.Errorf("cannot get an admin certificate: %w", plain(err))
 	}
 	key, err = encodeKey(k)
-	return c.GetCert(), key, c.GetRoot(), err
+	return c, key, err
 }
 
 // ExpiryOf returns the end of the validity of a certificate (PEM).

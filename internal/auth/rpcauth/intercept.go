@@ -16,8 +16,9 @@ import (
 // Call describes a call for the audit log: a unary one after its end, a stream at its first request.
 type Call struct {
 	Peer    ca.Peer
-	Method  string // such as Control/GetNode
-	Request any    // nil if a stream was refused
+	Scope   *model.StackScope // of its certificate, or nil
+	Method  string            // such as Control/GetNode
+	Request any               // nil if a stream was refused
 	Stream  bool
 	Err     error
 }
@@ -38,6 +39,10 @@ func (g Guard) audit(ctx context.Context, method string, c Call) {
 	}
 	notable := g.Rules[method].Role > model.AdminReadOnly || method == pb.Relay_Connect_FullMethodName
 	if c.Refused() || c.Peer.Kind == ca.KindAdmin && notable {
+		if remoteAdmin(c.Peer) {
+			rights, _ := g.rightsOf(ctx, c.Peer) // a certificate that has ended has none
+			c.Scope = rights.Scope
+		}
 		c.Method = shortName(method)
 		g.Audit(c)
 	}
@@ -100,6 +105,9 @@ func (g Guard) Stream(srv any, s grpc.ServerStream, info *grpc.StreamServerInfo,
 	err = next(srv, &stream{ServerStream: s, ctx: ctx, guard: g, peer: p, method: info.FullMethod})
 	if cause := context.Cause(ctx); status.Code(cause) == codes.Unauthenticated {
 		return cause
+	}
+	if status.Code(err) == codes.PermissionDenied { // by the method, after the record of its start
+		g.audit(ctx, info.FullMethod, Call{Stream: true, Err: err})
 	}
 	return err
 }

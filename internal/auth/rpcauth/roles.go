@@ -18,9 +18,9 @@ import (
 
 // Admins checks admin certificates against the managers' records.
 type Admins interface {
-	// RoleOf returns the role of a certificate, or an error for the caller if it is no longer valid.
-	RoleOf(ctx context.Context, p ca.Peer) (model.AdminRole, error)
-	// Changed returns a channel that is closed when RoleOf may have another result.
+	// RightsOf returns the rights of a certificate, or an error for the caller if it is no longer valid.
+	RightsOf(ctx context.Context, p ca.Peer) (model.AdminRights, error)
+	// Changed returns a channel that is closed when RightsOf may have another result.
 	Changed() <-chan struct{}
 }
 
@@ -33,27 +33,28 @@ func limited(p ca.Peer) bool { return remoteAdmin(p) || p.Access != ca.SocketFul
 // observerMethods are the methods that an observer may call in addition to those of the role read-only.
 var observerMethods = []string{pb.Local_Logs_FullMethodName, pb.Control_ServiceLogs_FullMethodName}
 
-// roleOf returns the role that an admin has now. The connection may be older than the end of its certificate.
-func (g Guard) roleOf(ctx context.Context, p ca.Peer) (model.AdminRole, error) {
+// rightsOf returns the rights that an admin has now. The connection may be older than the end of its certificate.
+func (g Guard) rightsOf(ctx context.Context, p ca.Peer) (model.AdminRights, error) {
 	switch {
 	case p.Access != ca.SocketFull:
-		return model.AdminReadOnly, nil
+		return model.AdminRights{Role: model.AdminReadOnly}, nil
 	case p.Local || g.Admins == nil:
-		return model.AdminFull, nil
+		return model.AdminRights{Role: model.AdminFull}, nil
 	case !time.Now().Before(p.Until):
 		p.Expired = p.Until
-		return 0, expiredError(p)
+		return model.AdminRights{}, expiredError(p)
 	}
-	return g.Admins.RoleOf(ctx, p)
+	return g.Admins.RightsOf(ctx, p)
 }
 
-// checkRole returns the role of an admin, or an error if it does not suffice for a method.
-func (g Guard) checkRole(ctx context.Context, p ca.Peer, method string) (model.AdminRole, error) {
-	role, err := g.roleOf(ctx, p)
+// checkRights returns the rights of an admin, or an error if they do not suffice for a method.
+func (g Guard) checkRights(ctx context.Context, p ca.Peer, method string) (model.AdminRights, error) {
+	rights, err := g.rightsOf(ctx, p)
 	least := g.Rules[method].Role
 	observes := p.Access == ca.SocketObserver && slices.Contains(observerMethods, method)
-	if err != nil || role >= least || observes {
-		return role, err
+	isOpenToScope := rights.Scope != nil && g.Rules[method].ForStacks
+	if err != nil || rights.Role >= least || observes || isOpenToScope {
+		return rights, err
 	}
 	who, cure := string(p.Node), "ask an admin for such a certificate"
 	switch p.Access {
@@ -62,8 +63,8 @@ func (g Guard) checkRole(ctx context.Context, p ca.Peer, method string) (model.A
 	case ca.SocketObserver:
 		who, cure = "this socket", "bind docker.sock without ro"
 	}
-	return role, status.Errorf(codes.PermissionDenied, "%s has the role %s, and %s needs the role %s: %s",
-		who, role, shortName(method), least, cure)
+	return rights, status.Errorf(codes.PermissionDenied, "%s has the role %s, and %s needs the role %s: %s",
+		who, rights.RoleName(), shortName(method), least, cure)
 }
 
 // whileValid returns a context that ends when an admin's certificate expires or is revoked. Its cause is then the error
@@ -75,7 +76,7 @@ func (g Guard) whileValid(ctx context.Context, p ca.Peer) (context.Context, cont
 		defer expiry.Stop()
 		for ctx.Err() == nil {
 			changed := g.Admins.Changed()
-			if _, err := g.roleOf(ctx, p); err != nil {
+			if _, err := g.rightsOf(ctx, p); err != nil {
 				cancel(err)
 			}
 			select {
@@ -92,12 +93,14 @@ func (g Guard) whileValid(ctx context.Context, p ca.Peer) (context.Context, cont
 // release prepares an answer for a limited caller. It checks the certificate again, because the
 // manager's state may have been outdated when the call began.
 func (g Guard) release(ctx context.Context, p ca.Peer, method string, answer any) error {
-	role, err := g.roleOf(ctx, p)
+	rights, err := g.rightsOf(ctx, p)
 	m, ok := answer.(proto.Message)
-	if !ok || err != nil || role != model.AdminReadOnly {
+	if !ok || err != nil || rights.Role != model.AdminReadOnly {
 		return err
 	}
 	switch {
+	case rights.Scope != nil:
+		secrecy.HideExcept(m, func(part proto.Message) bool { return isInScope(part, *rights.Scope) })
 	case p.Access != ca.SocketObserver:
 		secrecy.Hide(m)
 	case method != pb.Control_GetSecret_FullMethodName: // its answer has the content of a config, never of a secret

@@ -1,6 +1,6 @@
 // Package rpcauth authorises RPCs. The allow options of the methods in the proto files are the rules. Nobody may call a
 // method without that option, or one that is in no proto file. The option least_role opens a method to the lower roles
-// of admin certificates.
+// of admin certificates, and for_stacks to those for stacks.
 package rpcauth
 
 import (
@@ -20,6 +20,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/auth/ca"
 	"github.com/swarmnet/swarmnet/internal/auth/certlife"
+	"github.com/swarmnet/swarmnet/internal/auth/stackscope"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -31,6 +32,8 @@ type Rules map[string]Rule
 type Rule struct {
 	Callers []pb.Caller
 	Role    model.AdminRole // the lowest one that an admin needs
+	// ForStacks opens the method to the holders of certificates for stacks. It then checks its objects with Holder.
+	ForStacks bool
 }
 
 // FromProto reads the rules from the method options of a proto package. The package must be linked into the program.
@@ -52,6 +55,7 @@ func FromProto(pkg string) Rules {
 func ruleOf(m protoreflect.MethodDescriptor) Rule {
 	r := Rule{Role: model.AdminFull}
 	r.Callers, _ = proto.GetExtension(m.Options(), pb.E_Allow).([]pb.Caller)
+	r.ForStacks, _ = proto.GetExtension(m.Options(), pb.E_ForStacks).(bool)
 	switch proto.GetExtension(m.Options(), pb.E_LeastRole) {
 	case pb.AdminRole_ADMIN_ROLE_READ_ONLY:
 		r.Role = model.AdminReadOnly
@@ -69,7 +73,7 @@ func API() Rules {
 	rules := FromProto("swarmnet.v1")
 	for _, pkg := range standard {
 		for method := range FromProto(pkg) {
-			rules[method] = Rule{[]pb.Caller{pb.Caller_CALLER_ADMIN}, model.AdminReadOnly}
+			rules[method] = Rule{Callers: []pb.Caller{pb.Caller_CALLER_ADMIN}, Role: model.AdminReadOnly}
 		}
 	}
 	return rules
@@ -107,14 +111,12 @@ var withExpired = []string{
 
 type peerKey struct{}
 
-type roleKey struct{}
+type rightsKey struct{}
 
-// Role returns the role of the admin who has made the call with this context. It is read-only for other callers.
-func Role(ctx context.Context) model.AdminRole {
-	if role, ok := ctx.Value(roleKey{}).(model.AdminRole); ok {
-		return role
-	}
-	return model.AdminReadOnly
+// Rights returns those of the admin who has made the call with this context. Other callers have the role read-only.
+func Rights(ctx context.Context) model.AdminRights {
+	rights, _ := ctx.Value(rightsKey{}).(model.AdminRights)
+	return rights
 }
 
 // Peer returns the authorised caller of the call with this context.
@@ -161,11 +163,14 @@ func (g Guard) authorise(ctx context.Context, p ca.Peer, method string) (context
 		}
 	}
 	if p.Kind == ca.KindAdmin {
-		role, err := g.checkRole(ctx, p, method)
+		rights, err := g.checkRights(ctx, p, method)
 		if err != nil {
 			return nil, err
 		}
-		ctx = context.WithValue(ctx, roleKey{}, role)
+		ctx = context.WithValue(ctx, rightsKey{}, rights)
+		if rights.Scope != nil && g.Rules[method].ForStacks {
+			ctx = WithHolder(ctx, stackscope.Holder{Name: string(p.Node), StackScope: *rights.Scope})
+		}
 	}
 	return WithPeer(ctx, p), nil
 }

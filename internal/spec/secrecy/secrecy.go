@@ -24,19 +24,32 @@ func Marked(f protoreflect.FieldDescriptor) bool { return Of(f) != pb.Secrecy_SE
 func HasArguments(f protoreflect.FieldDescriptor) bool { return Of(f) >= pb.Secrecy_SECRECY_ARGUMENTS }
 
 // Hide hides all secrets in m and in the messages within it.
-func Hide(m proto.Message) { hide(m.ProtoReflect(), pb.Secrecy_SECRECY_COMMAND) }
+func Hide(m proto.Message) { hider{last: pb.Secrecy_SECRECY_COMMAND}.hide(m.ProtoReflect()) }
+
+// HideExcept is like Hide, but keeps all secrets in the messages for which isShown is true.
+func HideExcept(m proto.Message, isShown func(proto.Message) bool) {
+	hider{last: pb.Secrecy_SECRECY_COMMAND, isShown: isShown}.hide(m.ProtoReflect())
+}
 
 // HideValues is like Hide, but keeps the arguments of commands.
-func HideValues(m proto.Message) { hide(m.ProtoReflect(), pb.Secrecy_SECRECY_VALUES) }
+func HideValues(m proto.Message) { hider{last: pb.Secrecy_SECRECY_VALUES}.hide(m.ProtoReflect()) }
 
 // HideWhole is like Hide, but keeps arguments and the values of variables.
-func HideWhole(m proto.Message) { hide(m.ProtoReflect(), pb.Secrecy_SECRECY_WHOLE) }
+func HideWhole(m proto.Message) { hider{last: pb.Secrecy_SECRECY_WHOLE}.hide(m.ProtoReflect()) }
 
-// hide hides the secrets of all kinds up to last.
-func hide(m protoreflect.Message, last pb.Secrecy) {
+// hider hides the secrets of all kinds up to last.
+type hider struct {
+	last    pb.Secrecy
+	isShown func(proto.Message) bool // may be nil
+}
+
+func (h hider) hide(m protoreflect.Message) {
+	if h.isShown != nil && h.isShown(m.Interface()) {
+		return
+	}
 	for f, v := range m.Range {
 		switch s := Of(f); {
-		case s > last:
+		case s > h.last:
 		case s == pb.Secrecy_SECRECY_WHOLE:
 			m.Clear(f)
 		case s == pb.Secrecy_SECRECY_COMMAND && !f.IsList():
@@ -50,14 +63,14 @@ func hide(m protoreflect.Message, last pb.Secrecy) {
 		case f.Message() == nil, f.IsMap() && f.MapValue().Message() == nil:
 		case f.IsMap():
 			for _, e := range v.Map().Range {
-				hide(e.Message(), last)
+				h.hide(e.Message())
 			}
 		case f.IsList():
 			for i := range v.List().Len() {
-				hide(v.List().Get(i).Message(), last)
+				h.hide(v.List().Get(i).Message())
 			}
 		default:
-			hide(v.Message(), last)
+			h.hide(v.Message())
 		}
 	}
 }

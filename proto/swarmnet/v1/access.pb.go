@@ -41,7 +41,9 @@ type AdminCert struct {
 	// The caller that requested it, as in Event.actor.
 	IssuedBy string `protobuf:"bytes,7,opt,name=issued_by,json=issuedBy,proto3" json:"issued_by,omitempty"`
 	// Digest of the root certificate that it depends on.
-	Root          string `protobuf:"bytes,8,opt,name=root,proto3" json:"root,omitempty"`
+	Root string `protobuf:"bytes,8,opt,name=root,proto3" json:"root,omitempty"`
+	// The stacks of the role ADMIN_ROLE_STACK.
+	Scope         *StackScope `protobuf:"bytes,9,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -132,6 +134,13 @@ func (x *AdminCert) GetRoot() string {
 	return ""
 }
 
+func (x *AdminCert) GetScope() *StackScope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
+}
+
 type IssueAdminCertRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Certificate request (PKCS #10, DER) with an ECDSA P-256 key.
@@ -141,7 +150,9 @@ type IssueAdminCertRequest struct {
 	// Role of the holder. Required.
 	Role AdminRole `protobuf:"varint,3,opt,name=role,proto3,enum=swarmnet.v1.AdminRole" json:"role,omitempty"`
 	// Lifetime, from 1 second to 10 years. Default 90 days.
-	Expiry        *durationpb.Duration `protobuf:"bytes,4,opt,name=expiry,proto3" json:"expiry,omitempty"`
+	Expiry *durationpb.Duration `protobuf:"bytes,4,opt,name=expiry,proto3" json:"expiry,omitempty"`
+	// The holder's stacks. Required for the role ADMIN_ROLE_STACK, and refused for the others.
+	Scope         *StackScope `protobuf:"bytes,5,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -200,6 +211,13 @@ func (x *IssueAdminCertRequest) GetRole() AdminRole {
 func (x *IssueAdminCertRequest) GetExpiry() *durationpb.Duration {
 	if x != nil {
 		return x.Expiry
+	}
+	return nil
+}
+
+func (x *IssueAdminCertRequest) GetScope() *StackScope {
+	if x != nil {
+		return x.Scope
 	}
 	return nil
 }
@@ -380,7 +398,7 @@ var File_swarmnet_v1_access_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_access_proto_rawDesc = "" +
 	"\n" +
-	"\x18swarmnet/v1/access.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x14swarmnet/v1/ca.proto\x1a\x19swarmnet/v1/objects.proto\"\x83\x02\n" +
+	"\x18swarmnet/v1/access.proto\x12\vswarmnet.v1\x1a\x1egoogle/protobuf/duration.proto\x1a\x1fgoogle/protobuf/timestamp.proto\x1a\x16swarmnet/v1/auth.proto\x1a\x14swarmnet/v1/ca.proto\x1a\x17swarmnet/v1/level.proto\x1a\x19swarmnet/v1/objects.proto\"\xb8\x02\n" +
 	"\tAdminCert\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12%\n" +
 	"\x04meta\x18\x02 \x01(\v2\x11.swarmnet.v1.MetaR\x04meta\x12\x12\n" +
@@ -389,12 +407,14 @@ const file_swarmnet_v1_access_proto_rawDesc = "" +
 	"\aexpires\x18\x05 \x01(\v2\x1a.google.protobuf.TimestampR\aexpires\x12\x18\n" +
 	"\arevoked\x18\x06 \x01(\bR\arevoked\x12\x1b\n" +
 	"\tissued_by\x18\a \x01(\tR\bissuedBy\x12\x12\n" +
-	"\x04root\x18\b \x01(\tR\x04root\"\x9c\x01\n" +
+	"\x04root\x18\b \x01(\tR\x04root\x123\n" +
+	"\x05scope\x18\t \x01(\v2\x17.swarmnet.v1.StackScopeB\x04\x90\xb5\x18\fR\x05scope\"\xd1\x01\n" +
 	"\x15IssueAdminCertRequest\x12\x10\n" +
 	"\x03csr\x18\x01 \x01(\fR\x03csr\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12*\n" +
 	"\x04role\x18\x03 \x01(\x0e2\x16.swarmnet.v1.AdminRoleR\x04role\x121\n" +
-	"\x06expiry\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06expiry\"\x17\n" +
+	"\x06expiry\x18\x04 \x01(\v2\x19.google.protobuf.DurationR\x06expiry\x123\n" +
+	"\x05scope\x18\x05 \x01(\v2\x17.swarmnet.v1.StackScopeB\x04\x90\xb5\x18\fR\x05scope\"\x17\n" +
 	"\x15ListAdminCertsRequest\"F\n" +
 	"\x16ListAdminCertsResponse\x12,\n" +
 	"\x05certs\x18\x01 \x03(\v2\x16.swarmnet.v1.AdminCertR\x05certs\"G\n" +
@@ -430,27 +450,30 @@ var file_swarmnet_v1_access_proto_goTypes = []any{
 	(*Meta)(nil),                     // 6: swarmnet.v1.Meta
 	(AdminRole)(0),                   // 7: swarmnet.v1.AdminRole
 	(*timestamppb.Timestamp)(nil),    // 8: google.protobuf.Timestamp
-	(*durationpb.Duration)(nil),      // 9: google.protobuf.Duration
-	(*Certificate)(nil),              // 10: swarmnet.v1.Certificate
+	(*StackScope)(nil),               // 9: swarmnet.v1.StackScope
+	(*durationpb.Duration)(nil),      // 10: google.protobuf.Duration
+	(*Certificate)(nil),              // 11: swarmnet.v1.Certificate
 }
 var file_swarmnet_v1_access_proto_depIdxs = []int32{
 	6,  // 0: swarmnet.v1.AdminCert.meta:type_name -> swarmnet.v1.Meta
 	7,  // 1: swarmnet.v1.AdminCert.role:type_name -> swarmnet.v1.AdminRole
 	8,  // 2: swarmnet.v1.AdminCert.expires:type_name -> google.protobuf.Timestamp
-	7,  // 3: swarmnet.v1.IssueAdminCertRequest.role:type_name -> swarmnet.v1.AdminRole
-	9,  // 4: swarmnet.v1.IssueAdminCertRequest.expiry:type_name -> google.protobuf.Duration
-	0,  // 5: swarmnet.v1.ListAdminCertsResponse.certs:type_name -> swarmnet.v1.AdminCert
-	1,  // 6: swarmnet.v1.Access.IssueAdminCert:input_type -> swarmnet.v1.IssueAdminCertRequest
-	2,  // 7: swarmnet.v1.Access.ListAdminCerts:input_type -> swarmnet.v1.ListAdminCertsRequest
-	4,  // 8: swarmnet.v1.Access.RevokeAdminCerts:input_type -> swarmnet.v1.RevokeAdminCertsRequest
-	10, // 9: swarmnet.v1.Access.IssueAdminCert:output_type -> swarmnet.v1.Certificate
-	3,  // 10: swarmnet.v1.Access.ListAdminCerts:output_type -> swarmnet.v1.ListAdminCertsResponse
-	5,  // 11: swarmnet.v1.Access.RevokeAdminCerts:output_type -> swarmnet.v1.RevokeAdminCertsResponse
-	9,  // [9:12] is the sub-list for method output_type
-	6,  // [6:9] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	9,  // 3: swarmnet.v1.AdminCert.scope:type_name -> swarmnet.v1.StackScope
+	7,  // 4: swarmnet.v1.IssueAdminCertRequest.role:type_name -> swarmnet.v1.AdminRole
+	10, // 5: swarmnet.v1.IssueAdminCertRequest.expiry:type_name -> google.protobuf.Duration
+	9,  // 6: swarmnet.v1.IssueAdminCertRequest.scope:type_name -> swarmnet.v1.StackScope
+	0,  // 7: swarmnet.v1.ListAdminCertsResponse.certs:type_name -> swarmnet.v1.AdminCert
+	1,  // 8: swarmnet.v1.Access.IssueAdminCert:input_type -> swarmnet.v1.IssueAdminCertRequest
+	2,  // 9: swarmnet.v1.Access.ListAdminCerts:input_type -> swarmnet.v1.ListAdminCertsRequest
+	4,  // 10: swarmnet.v1.Access.RevokeAdminCerts:input_type -> swarmnet.v1.RevokeAdminCertsRequest
+	11, // 11: swarmnet.v1.Access.IssueAdminCert:output_type -> swarmnet.v1.Certificate
+	3,  // 12: swarmnet.v1.Access.ListAdminCerts:output_type -> swarmnet.v1.ListAdminCertsResponse
+	5,  // 13: swarmnet.v1.Access.RevokeAdminCerts:output_type -> swarmnet.v1.RevokeAdminCertsResponse
+	11, // [11:14] is the sub-list for method output_type
+	8,  // [8:11] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_access_proto_init() }
@@ -460,6 +483,7 @@ func file_swarmnet_v1_access_proto_init() {
 	}
 	file_swarmnet_v1_auth_proto_init()
 	file_swarmnet_v1_ca_proto_init()
+	file_swarmnet_v1_level_proto_init()
 	file_swarmnet_v1_objects_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

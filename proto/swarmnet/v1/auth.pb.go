@@ -82,7 +82,7 @@ func (Caller) EnumDescriptor() ([]byte, []int) {
 	return file_swarmnet_v1_auth_proto_rawDescGZIP(), []int{0}
 }
 
-// AdminRole is the role of an admin certificate. Each role includes those before it.
+// AdminRole is the role of an admin certificate. Each of the first three includes those before it.
 type AdminRole int32
 
 const (
@@ -93,6 +93,9 @@ const (
 	AdminRole_ADMIN_ROLE_OPERATOR AdminRole = 2
 	// It may do everything. Callers on the local socket have this role.
 	AdminRole_ADMIN_ROLE_ADMIN AdminRole = 3
+	// It is read-only, and controls the stacks of a StackScope. An older release refuses this value, but would overlook the
+	// scope beside another one.
+	AdminRole_ADMIN_ROLE_STACK AdminRole = 4
 )
 
 // Enum value maps for AdminRole.
@@ -102,12 +105,14 @@ var (
 		1: "ADMIN_ROLE_READ_ONLY",
 		2: "ADMIN_ROLE_OPERATOR",
 		3: "ADMIN_ROLE_ADMIN",
+		4: "ADMIN_ROLE_STACK",
 	}
 	AdminRole_value = map[string]int32{
 		"ADMIN_ROLE_UNSPECIFIED": 0,
 		"ADMIN_ROLE_READ_ONLY":   1,
 		"ADMIN_ROLE_OPERATOR":    2,
 		"ADMIN_ROLE_ADMIN":       3,
+		"ADMIN_ROLE_STACK":       4,
 	}
 )
 
@@ -198,6 +203,62 @@ func (Secrecy) EnumDescriptor() ([]byte, []int) {
 	return file_swarmnet_v1_auth_proto_rawDescGZIP(), []int{2}
 }
 
+// StackScope is what a certificate with the role ADMIN_ROLE_STACK controls.
+type StackScope struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Names of stacks without `_`, or patterns with `*`, `?` and `[0-9]`. From 1 to 64.
+	Stacks []string `protobuf:"bytes,1,rep,name=stacks,proto3" json:"stacks,omitempty"`
+	// What their services may use outside their stack, as KIND=NAME. KIND is network, secret, config, volume, port, bind or
+	// label. At most 256.
+	Allow         []string `protobuf:"bytes,2,rep,name=allow,proto3" json:"allow,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StackScope) Reset() {
+	*x = StackScope{}
+	mi := &file_swarmnet_v1_auth_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StackScope) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StackScope) ProtoMessage() {}
+
+func (x *StackScope) ProtoReflect() protoreflect.Message {
+	mi := &file_swarmnet_v1_auth_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StackScope.ProtoReflect.Descriptor instead.
+func (*StackScope) Descriptor() ([]byte, []int) {
+	return file_swarmnet_v1_auth_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *StackScope) GetStacks() []string {
+	if x != nil {
+		return x.Stacks
+	}
+	return nil
+}
+
+func (x *StackScope) GetAllow() []string {
+	if x != nil {
+		return x.Allow
+	}
+	return nil
+}
+
 var file_swarmnet_v1_auth_proto_extTypes = []protoimpl.ExtensionInfo{
 	{
 		ExtendedType:  (*descriptorpb.MethodOptions)(nil),
@@ -213,6 +274,14 @@ var file_swarmnet_v1_auth_proto_extTypes = []protoimpl.ExtensionInfo{
 		Field:         50010,
 		Name:          "swarmnet.v1.least_role",
 		Tag:           "varint,50010,opt,name=least_role,enum=swarmnet.v1.AdminRole",
+		Filename:      "swarmnet/v1/auth.proto",
+	},
+	{
+		ExtendedType:  (*descriptorpb.MethodOptions)(nil),
+		ExtensionType: (*bool)(nil),
+		Field:         50012,
+		Name:          "swarmnet.v1.for_stacks",
+		Tag:           "varint,50012,opt,name=for_stacks",
 		Filename:      "swarmnet/v1/auth.proto",
 	},
 	{
@@ -235,6 +304,10 @@ var (
 	//
 	// optional swarmnet.v1.AdminRole least_role = 50010;
 	E_LeastRole = &file_swarmnet_v1_auth_proto_extTypes[1]
+	// The role ADMIN_ROLE_STACK may call the method, too, for the objects of its stacks. The method must check that.
+	//
+	// optional bool for_stacks = 50012;
+	E_ForStacks = &file_swarmnet_v1_auth_proto_extTypes[2]
 )
 
 // Extension fields to descriptorpb.FieldOptions.
@@ -242,25 +315,30 @@ var (
 	// The secret is hidden in the changes of events, in the audit log, and from the role read-only.
 	//
 	// optional swarmnet.v1.Secrecy secrecy = 50011;
-	E_Secrecy = &file_swarmnet_v1_auth_proto_extTypes[2]
+	E_Secrecy = &file_swarmnet_v1_auth_proto_extTypes[3]
 )
 
 var File_swarmnet_v1_auth_proto protoreflect.FileDescriptor
 
 const file_swarmnet_v1_auth_proto_rawDesc = "" +
 	"\n" +
-	"\x16swarmnet/v1/auth.proto\x12\vswarmnet.v1\x1a google/protobuf/descriptor.proto*l\n" +
+	"\x16swarmnet/v1/auth.proto\x12\vswarmnet.v1\x1a google/protobuf/descriptor.proto\x1a\x17swarmnet/v1/level.proto\":\n" +
+	"\n" +
+	"StackScope\x12\x16\n" +
+	"\x06stacks\x18\x01 \x03(\tR\x06stacks\x12\x14\n" +
+	"\x05allow\x18\x02 \x03(\tR\x05allow*l\n" +
 	"\x06Caller\x12\x16\n" +
 	"\x12CALLER_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rCALLER_ANYONE\x10\x01\x12\x11\n" +
 	"\rCALLER_WORKER\x10\x02\x12\x12\n" +
 	"\x0eCALLER_MANAGER\x10\x03\x12\x10\n" +
-	"\fCALLER_ADMIN\x10\x04*p\n" +
+	"\fCALLER_ADMIN\x10\x04*\x8c\x01\n" +
 	"\tAdminRole\x12\x1a\n" +
 	"\x16ADMIN_ROLE_UNSPECIFIED\x10\x00\x12\x18\n" +
 	"\x14ADMIN_ROLE_READ_ONLY\x10\x01\x12\x17\n" +
 	"\x13ADMIN_ROLE_OPERATOR\x10\x02\x12\x14\n" +
-	"\x10ADMIN_ROLE_ADMIN\x10\x03*u\n" +
+	"\x10ADMIN_ROLE_ADMIN\x10\x03\x12\x1a\n" +
+	"\x10ADMIN_ROLE_STACK\x10\x04\x1a\x04\x90\xb5\x18\f*u\n" +
 	"\aSecrecy\x12\x17\n" +
 	"\x13SECRECY_UNSPECIFIED\x10\x00\x12\x11\n" +
 	"\rSECRECY_WHOLE\x10\x01\x12\x12\n" +
@@ -269,7 +347,9 @@ const file_swarmnet_v1_auth_proto_rawDesc = "" +
 	"\x0fSECRECY_COMMAND\x10\x04:K\n" +
 	"\x05allow\x12\x1e.google.protobuf.MethodOptions\x18ц\x03 \x03(\x0e2\x13.swarmnet.v1.CallerR\x05allow:W\n" +
 	"\n" +
-	"least_role\x12\x1e.google.protobuf.MethodOptions\x18چ\x03 \x01(\x0e2\x16.swarmnet.v1.AdminRoleR\tleastRole:O\n" +
+	"least_role\x12\x1e.google.protobuf.MethodOptions\x18چ\x03 \x01(\x0e2\x16.swarmnet.v1.AdminRoleR\tleastRole:?\n" +
+	"\n" +
+	"for_stacks\x12\x1e.google.protobuf.MethodOptions\x18܆\x03 \x01(\bR\tforStacks:O\n" +
 	"\asecrecy\x12\x1d.google.protobuf.FieldOptions\x18ۆ\x03 \x01(\x0e2\x14.swarmnet.v1.SecrecyR\asecrecyB;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
@@ -285,24 +365,27 @@ func file_swarmnet_v1_auth_proto_rawDescGZIP() []byte {
 }
 
 var file_swarmnet_v1_auth_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_swarmnet_v1_auth_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
 var file_swarmnet_v1_auth_proto_goTypes = []any{
 	(Caller)(0),                        // 0: swarmnet.v1.Caller
 	(AdminRole)(0),                     // 1: swarmnet.v1.AdminRole
 	(Secrecy)(0),                       // 2: swarmnet.v1.Secrecy
-	(*descriptorpb.MethodOptions)(nil), // 3: google.protobuf.MethodOptions
-	(*descriptorpb.FieldOptions)(nil),  // 4: google.protobuf.FieldOptions
+	(*StackScope)(nil),                 // 3: swarmnet.v1.StackScope
+	(*descriptorpb.MethodOptions)(nil), // 4: google.protobuf.MethodOptions
+	(*descriptorpb.FieldOptions)(nil),  // 5: google.protobuf.FieldOptions
 }
 var file_swarmnet_v1_auth_proto_depIdxs = []int32{
-	3, // 0: swarmnet.v1.allow:extendee -> google.protobuf.MethodOptions
-	3, // 1: swarmnet.v1.least_role:extendee -> google.protobuf.MethodOptions
-	4, // 2: swarmnet.v1.secrecy:extendee -> google.protobuf.FieldOptions
-	0, // 3: swarmnet.v1.allow:type_name -> swarmnet.v1.Caller
-	1, // 4: swarmnet.v1.least_role:type_name -> swarmnet.v1.AdminRole
-	2, // 5: swarmnet.v1.secrecy:type_name -> swarmnet.v1.Secrecy
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	3, // [3:6] is the sub-list for extension type_name
-	0, // [0:3] is the sub-list for extension extendee
+	4, // 0: swarmnet.v1.allow:extendee -> google.protobuf.MethodOptions
+	4, // 1: swarmnet.v1.least_role:extendee -> google.protobuf.MethodOptions
+	4, // 2: swarmnet.v1.for_stacks:extendee -> google.protobuf.MethodOptions
+	5, // 3: swarmnet.v1.secrecy:extendee -> google.protobuf.FieldOptions
+	0, // 4: swarmnet.v1.allow:type_name -> swarmnet.v1.Caller
+	1, // 5: swarmnet.v1.least_role:type_name -> swarmnet.v1.AdminRole
+	2, // 6: swarmnet.v1.secrecy:type_name -> swarmnet.v1.Secrecy
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	4, // [4:7] is the sub-list for extension type_name
+	0, // [0:4] is the sub-list for extension extendee
 	0, // [0:0] is the sub-list for field type_name
 }
 
@@ -311,19 +394,21 @@ func file_swarmnet_v1_auth_proto_init() {
 	if File_swarmnet_v1_auth_proto != nil {
 		return
 	}
+	file_swarmnet_v1_level_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_swarmnet_v1_auth_proto_rawDesc), len(file_swarmnet_v1_auth_proto_rawDesc)),
 			NumEnums:      3,
-			NumMessages:   0,
-			NumExtensions: 3,
+			NumMessages:   1,
+			NumExtensions: 4,
 			NumServices:   0,
 		},
 		GoTypes:           file_swarmnet_v1_auth_proto_goTypes,
 		DependencyIndexes: file_swarmnet_v1_auth_proto_depIdxs,
 		EnumInfos:         file_swarmnet_v1_auth_proto_enumTypes,
+		MessageInfos:      file_swarmnet_v1_auth_proto_msgTypes,
 		ExtensionInfos:    file_swarmnet_v1_auth_proto_extTypes,
 	}.Build()
 	File_swarmnet_v1_auth_proto = out.File

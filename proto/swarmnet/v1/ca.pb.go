@@ -309,6 +309,8 @@ type Certificate struct {
 	WhyNotOutboundOnly string `protobuf:"bytes,11,opt,name=why_not_outbound_only,json=whyNotOutboundOnly,proto3" json:"why_not_outbound_only,omitempty"`
 	// Encryption of the traffic between the nodes. Only set for JoinRequest.preview.
 	Underlay *Underlay `protobuf:"bytes,12,opt,name=underlay,proto3" json:"underlay,omitempty"`
+	// What the holder of a certificate for stacks controls now. Only set for IssueAdminCert.
+	Notes []string `protobuf:"bytes,13,rep,name=notes,proto3" json:"notes,omitempty"`
 	// Unlock key. Only Join sets it, for a manager of a cluster with autolock.
 	UnlockKey     string `protobuf:"bytes,30,opt,name=unlock_key,json=unlockKey,proto3" json:"unlock_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -429,6 +431,13 @@ func (x *Certificate) GetUnderlay() *Underlay {
 	return nil
 }
 
+func (x *Certificate) GetNotes() []string {
+	if x != nil {
+		return x.Notes
+	}
+	return nil
+}
+
 func (x *Certificate) GetUnlockKey() string {
 	if x != nil {
 		return x.UnlockKey
@@ -524,7 +533,7 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\x04root\x18\x01 \x01(\fR\x04root\x12\x1b\n" +
 	"\tend_stage\x18\x02 \x01(\rR\bendStage\x12\x1d\n" +
 	"\n" +
-	"admin_cert\x18\x03 \x01(\fR\tadminCert\"\xd0\x03\n" +
+	"admin_cert\x18\x03 \x01(\fR\tadminCert\"\xe6\x03\n" +
 	"\vCertificate\x12\x12\n" +
 	"\x04cert\x18\x01 \x01(\fR\x04cert\x12\x12\n" +
 	"\x04root\x18\x02 \x01(\fR\x04root\x12\x17\n" +
@@ -540,7 +549,8 @@ const file_swarmnet_v1_ca_proto_rawDesc = "" +
 	"\routbound_only\x18\n" +
 	" \x01(\bR\foutboundOnly\x121\n" +
 	"\x15why_not_outbound_only\x18\v \x01(\tR\x12whyNotOutboundOnly\x121\n" +
-	"\bunderlay\x18\f \x01(\v2\x15.swarmnet.v1.UnderlayR\bunderlay\x12#\n" +
+	"\bunderlay\x18\f \x01(\v2\x15.swarmnet.v1.UnderlayR\bunderlay\x12\x14\n" +
+	"\x05notes\x18\r \x03(\tR\x05notes\x12#\n" +
 	"\n" +
 	"unlock_key\x18\x1e \x01(\tB\x04ص\x18\x01R\tunlockKey\"w\n" +
 	"\bUnderlay\x12!\n" +

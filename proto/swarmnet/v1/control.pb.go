@@ -4102,7 +4102,7 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"\vFieldChange\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x10\n" +
 	"\x03old\x18\x02 \x01(\tR\x03old\x12\x10\n" +
-	"\x03new\x18\x03 \x01(\tR\x03new2\xf4\"\n" +
+	"\x03new\x18\x03 \x01(\tR\x03new2\xb8#\n" +
 	"\aControl\x12M\n" +
 	"\n" +
 	"GetCluster\x12\x1e.swarmnet.v1.GetClusterRequest\x1a\x14.swarmnet.v1.Cluster\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
@@ -4120,43 +4120,43 @@ const file_swarmnet_v1_control_proto_rawDesc = "" +
 	"RemoveNode\x12\x1e.swarmnet.v1.RemoveNodeRequest\x1a\x1f.swarmnet.v1.RemoveNodeResponse\"\x05\x8a\xb5\x18\x01\x04\x12T\n" +
 	"\fPreviewDrain\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.PreviewDrainResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\bDiffNode\x12\x16.swarmnet.v1.ObjectRef\x1a\x15.swarmnet.v1.NodeDiff\"\n" +
-	"\x8a\xb5\x18\x02\x04\x03е\x18\x01\x12S\n" +
-	"\rCreateNetwork\x12!.swarmnet.v1.CreateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12^\n" +
+	"\x8a\xb5\x18\x02\x04\x03е\x18\x01\x12W\n" +
+	"\rCreateNetwork\x12!.swarmnet.v1.CreateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12^\n" +
 	"\fListNetworks\x12 .swarmnet.v1.ListNetworksRequest\x1a!.swarmnet.v1.ListNetworksResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\n" +
-	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12S\n" +
-	"\rUpdateNetwork\x12!.swarmnet.v1.UpdateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12V\n" +
-	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
-	"\rCreateService\x12!.swarmnet.v1.CreateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12S\n" +
-	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12K\n" +
-	"\tTakePorts\x12\x1d.swarmnet.v1.TakePortsRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12O\n" +
-	"\vReleaseSlot\x12\x1f.swarmnet.v1.ReleaseSlotRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
+	"GetNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Network\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12W\n" +
+	"\rUpdateNetwork\x12!.swarmnet.v1.UpdateNetworkRequest\x1a\x14.swarmnet.v1.Network\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12Z\n" +
+	"\rRemoveNetwork\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveNetworkResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12W\n" +
+	"\rCreateService\x12!.swarmnet.v1.CreateServiceRequest\x1a\x14.swarmnet.v1.Service\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12W\n" +
+	"\rUpdateService\x12!.swarmnet.v1.UpdateServiceRequest\x1a\x14.swarmnet.v1.Service\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12O\n" +
+	"\tTakePorts\x12\x1d.swarmnet.v1.TakePortsRequest\x1a\x14.swarmnet.v1.Service\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12S\n" +
+	"\vReleaseSlot\x12\x1f.swarmnet.v1.ReleaseSlotRequest\x1a\x14.swarmnet.v1.Service\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12U\n" +
 	"\tListHolds\x12\x1d.swarmnet.v1.ListHoldsRequest\x1a\x1e.swarmnet.v1.ListHoldsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12p\n" +
-	"\x12ListClusterVolumes\x12&.swarmnet.v1.ListClusterVolumesRequest\x1a'.swarmnet.v1.ListClusterVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12^\n" +
-	"\fForgetVolume\x12 .swarmnet.v1.ForgetVolumeRequest\x1a!.swarmnet.v1.ForgetVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12d\n" +
-	"\x0eActivateVolume\x12\".swarmnet.v1.ActivateVolumeRequest\x1a#.swarmnet.v1.ActivateVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
-	"\tPlanBinds\x12\x1d.swarmnet.v1.PlanBindsRequest\x1a\x1e.swarmnet.v1.PlanBindsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
-	"\tFindPaths\x12\x1d.swarmnet.v1.FindPathsRequest\x1a\x1e.swarmnet.v1.FindPathsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12m\n" +
-	"\x11RebalanceServices\x12%.swarmnet.v1.RebalanceServicesRequest\x1a&.swarmnet.v1.RebalanceServicesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
-	"\x0fRollbackService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12^\n" +
+	"\x12ListClusterVolumes\x12&.swarmnet.v1.ListClusterVolumesRequest\x1a'.swarmnet.v1.ListClusterVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12b\n" +
+	"\fForgetVolume\x12 .swarmnet.v1.ForgetVolumeRequest\x1a!.swarmnet.v1.ForgetVolumeResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12d\n" +
+	"\x0eActivateVolume\x12\".swarmnet.v1.ActivateVolumeRequest\x1a#.swarmnet.v1.ActivateVolumeResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12Y\n" +
+	"\tPlanBinds\x12\x1d.swarmnet.v1.PlanBindsRequest\x1a\x1e.swarmnet.v1.PlanBindsResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12Y\n" +
+	"\tFindPaths\x12\x1d.swarmnet.v1.FindPathsRequest\x1a\x1e.swarmnet.v1.FindPathsResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12m\n" +
+	"\x11RebalanceServices\x12%.swarmnet.v1.RebalanceServicesRequest\x1a&.swarmnet.v1.RebalanceServicesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12N\n" +
+	"\x0fRollbackService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12^\n" +
 	"\fListServices\x12 .swarmnet.v1.ListServicesRequest\x1a!.swarmnet.v1.ListServicesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\n" +
 	"GetService\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12O\n" +
-	"\vWaitService\x12\x1f.swarmnet.v1.WaitServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12V\n" +
-	"\rRemoveService\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveServiceResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12k\n" +
+	"\vWaitService\x12\x1f.swarmnet.v1.WaitServiceRequest\x1a\x14.swarmnet.v1.Service\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12Z\n" +
+	"\rRemoveService\x12\x16.swarmnet.v1.ObjectRef\x1a\".swarmnet.v1.RemoveServiceResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12k\n" +
 	"\x15CreateFloatingAddress\x12).swarmnet.v1.CreateFloatingAddressRequest\x1a\x1c.swarmnet.v1.FloatingAddress\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12y\n" +
 	"\x15ListFloatingAddresses\x12).swarmnet.v1.ListFloatingAddressesRequest\x1a*.swarmnet.v1.ListFloatingAddressesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12U\n" +
 	"\x12GetFloatingAddress\x12\x16.swarmnet.v1.ObjectRef\x1a\x1c.swarmnet.v1.FloatingAddress\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12k\n" +
 	"\x15UpdateFloatingAddress\x12).swarmnet.v1.UpdateFloatingAddressRequest\x1a\x1c.swarmnet.v1.FloatingAddress\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12g\n" +
 	"\x13MoveFloatingAddress\x12'.swarmnet.v1.MoveFloatingAddressRequest\x1a\x1c.swarmnet.v1.FloatingAddress\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12f\n" +
-	"\x15RemoveFloatingAddress\x12\x16.swarmnet.v1.ObjectRef\x1a*.swarmnet.v1.RemoveFloatingAddressResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12U\n" +
-	"\tPutSecret\x12\x1d.swarmnet.v1.PutSecretRequest\x1a\x1e.swarmnet.v1.PutSecretResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12[\n" +
+	"\x15RemoveFloatingAddress\x12\x16.swarmnet.v1.ObjectRef\x1a*.swarmnet.v1.RemoveFloatingAddressResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12Y\n" +
+	"\tPutSecret\x12\x1d.swarmnet.v1.PutSecretRequest\x1a\x1e.swarmnet.v1.PutSecretResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12[\n" +
 	"\vListSecrets\x12\x1f.swarmnet.v1.ListSecretsRequest\x1a .swarmnet.v1.ListSecretsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12J\n" +
-	"\tGetSecret\x12\x1d.swarmnet.v1.GetSecretRequest\x1a\x13.swarmnet.v1.Secret\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12^\n" +
-	"\fRemoveSecret\x12 .swarmnet.v1.RemoveSecretRequest\x1a!.swarmnet.v1.RemoveSecretResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12g\n" +
-	"\x0fSetServiceLogin\x12#.swarmnet.v1.SetServiceLoginRequest\x1a$.swarmnet.v1.SetServiceLoginResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12`\n" +
-	"\fCheckChanges\x12 .swarmnet.v1.CheckChangesRequest\x1a!.swarmnet.v1.CheckChangesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02(\x01\x12X\n" +
-	"\vServiceLogs\x12\x1f.swarmnet.v1.ServiceLogsRequest\x1a\x1b.swarmnet.v1.ServiceLogLine\"\t\x8a\xb5\x18\x01\x04е\x18\x020\x01\x12U\n" +
+	"\tGetSecret\x12\x1d.swarmnet.v1.GetSecretRequest\x1a\x13.swarmnet.v1.Secret\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12b\n" +
+	"\fRemoveSecret\x12 .swarmnet.v1.RemoveSecretRequest\x1a!.swarmnet.v1.RemoveSecretResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12k\n" +
+	"\x0fSetServiceLogin\x12#.swarmnet.v1.SetServiceLoginRequest\x1a$.swarmnet.v1.SetServiceLoginResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12d\n" +
+	"\fCheckChanges\x12 .swarmnet.v1.CheckChangesRequest\x1a!.swarmnet.v1.CheckChangesResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01(\x01\x12\\\n" +
+	"\vServiceLogs\x12\x1f.swarmnet.v1.ServiceLogsRequest\x1a\x1b.swarmnet.v1.ServiceLogLine\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x010\x01\x12U\n" +
 	"\tListTasks\x12\x1d.swarmnet.v1.ListTasksRequest\x1a\x1e.swarmnet.v1.ListTasksResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12a\n" +
 	"\rListEndpoints\x12!.swarmnet.v1.ListEndpointsRequest\x1a\".swarmnet.v1.ListEndpointsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12E\n" +
 	"\x06Events\x12\x1a.swarmnet.v1.EventsRequest\x1a\x12.swarmnet.v1.Event\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"

@@ -2030,12 +2030,12 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\bpaths_of\x18\x14 \x03(\tR\apathsOf\"D\n" +
 	"\x13ListVolumesResponse\x12-\n" +
 	"\avolumes\x18\x01 \x03(\v2\x13.swarmnet.v1.VolumeR\avolumes\"\x16\n" +
-	"\x14RemoveVolumeResponse2\xed\n" +
+	"\x14RemoveVolumeResponse2\xfd\n" +
 	"\n" +
-	"\x06Images\x12W\n" +
-	"\fResolveImage\x12\x19.swarmnet.v1.ImageRequest\x1a!.swarmnet.v1.ResolveImageResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12X\n" +
+	"\x06Images\x12[\n" +
+	"\fResolveImage\x12\x19.swarmnet.v1.ImageRequest\x1a!.swarmnet.v1.ResolveImageResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12\\\n" +
 	"\n" +
-	"CheckLogin\x12\x1e.swarmnet.v1.CheckLoginRequest\x1a\x1f.swarmnet.v1.CheckLoginResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02\x12J\n" +
+	"CheckLogin\x12\x1e.swarmnet.v1.CheckLoginRequest\x1a\x1f.swarmnet.v1.CheckLoginResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01\x12J\n" +
 	"\tPullImage\x12\x19.swarmnet.v1.ImageRequest\x1a\x19.swarmnet.v1.PullProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12T\n" +
 	"\fPrepareImage\x12 .swarmnet.v1.PrepareImageRequest\x1a\x19.swarmnet.v1.PullProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12M\n" +
 	"\n" +
@@ -2048,9 +2048,9 @@ const file_swarmnet_v1_images_proto_rawDesc = "" +
 	"\vPruneImages\x12\x1f.swarmnet.v1.PruneImagesRequest\x1a\x16.swarmnet.v1.ImageList\"\x05\x8a\xb5\x18\x01\x04\x12S\n" +
 	"\fGetDiskUsage\x12 .swarmnet.v1.GetDiskUsageRequest\x1a\x16.swarmnet.v1.DiskUsage\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12Z\n" +
 	"\fCreateVolume\x12 .swarmnet.v1.CreateVolumeRequest\x1a!.swarmnet.v1.CreateVolumeResponse\"\x05\x8a\xb5\x18\x01\x04\x12[\n" +
-	"\vListVolumes\x12\x1f.swarmnet.v1.ListVolumesRequest\x1a .swarmnet.v1.ListVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12P\n" +
-	"\fRemoveVolume\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.RemoveVolumeResponse\"\x05\x8a\xb5\x18\x01\x04\x12U\n" +
-	"\x11ForceRemoveVolume\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.RemoveVolumeResponse\"\x05\x8a\xb5\x18\x01\x04\x12V\n" +
+	"\vListVolumes\x12\x1f.swarmnet.v1.ListVolumesRequest\x1a .swarmnet.v1.ListVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12T\n" +
+	"\fRemoveVolume\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.RemoveVolumeResponse\"\t\x8a\xb5\x18\x01\x04\xe0\xb5\x18\x01\x12Y\n" +
+	"\x11ForceRemoveVolume\x12\x16.swarmnet.v1.ObjectRef\x1a!.swarmnet.v1.RemoveVolumeResponse\"\t\x8a\xb5\x18\x01\x04\xe0\xb5\x18\x01\x12V\n" +
 	"\fCheckVolumes\x12\x18.swarmnet.v1.VolumeNames\x1a!.swarmnet.v1.CheckVolumesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x012Q\n" +
 	"\bImageUse\x12E\n" +
 	"\vNamedImages\x12\x16.swarmnet.v1.ImageKeys\x1a\x16.swarmnet.v1.ImageKeys\"\x06\x8a\xb5\x18\x02\x02\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"

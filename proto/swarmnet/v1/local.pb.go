@@ -3762,7 +3762,7 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\x15ReleaseSandboxRequest\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\"\x18\n" +
-	"\x16ReleaseSandboxResponse2\x8e\x1d\n" +
+	"\x16ReleaseSandboxResponse2\xb6\x1d\n" +
 	"\x05Local\x12B\n" +
 	"\x04Init\x12\x18.swarmnet.v1.InitRequest\x1a\x19.swarmnet.v1.InitResponse\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
 	"\vJoinCluster\x12\x1f.swarmnet.v1.JoinClusterRequest\x1a .swarmnet.v1.JoinClusterResponse\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
@@ -3788,26 +3788,26 @@ const file_swarmnet_v1_local_proto_rawDesc = "" +
 	"\rRenameSandbox\x12!.swarmnet.v1.RenameSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12O\n" +
 	"\rUpdateSandbox\x12!.swarmnet.v1.UpdateSandboxRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12I\n" +
 	"\x05Stats\x12\x19.swarmnet.v1.StatsRequest\x1a\x1a.swarmnet.v1.StatsResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12B\n" +
-	"\x03Top\x12\x16.swarmnet.v1.ObjectRef\x1a\x18.swarmnet.v1.TopResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12H\n" +
-	"\x06Attach\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12O\n" +
-	"\tAttachRun\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x02(\x010\x01\x12]\n" +
+	"\x03Top\x12\x16.swarmnet.v1.ObjectRef\x1a\x18.swarmnet.v1.TopResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12L\n" +
+	"\x06Attach\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\t\x8a\xb5\x18\x01\x04\xe0\xb5\x18\x01(\x010\x01\x12S\n" +
+	"\tAttachRun\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01(\x010\x01\x12]\n" +
 	"\rRemoveSandbox\x12!.swarmnet.v1.RemoveSandboxRequest\x1a\".swarmnet.v1.RemoveSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12Z\n" +
 	"\fAdoptSandbox\x12 .swarmnet.v1.AdoptSandboxRequest\x1a!.swarmnet.v1.AdoptSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12`\n" +
 	"\x0eReleaseSandbox\x12\".swarmnet.v1.ReleaseSandboxRequest\x1a#.swarmnet.v1.ReleaseSandboxResponse\"\x05\x8a\xb5\x18\x01\x04\x12F\n" +
 	"\vWaitSandbox\x12\x16.swarmnet.v1.ObjectRef\x1a\x14.swarmnet.v1.Sandbox\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12Q\n" +
 	"\x0eConnectNetwork\x12\".swarmnet.v1.ConnectNetworkRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12W\n" +
-	"\x11DisconnectNetwork\x12%.swarmnet.v1.DisconnectNetworkRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12F\n" +
-	"\x04Exec\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\x05\x8a\xb5\x18\x01\x04(\x010\x01\x12G\n" +
-	"\vPrepareExec\x12\x16.swarmnet.v1.ExecStart\x1a\x19.swarmnet.v1.PreparedExec\"\x05\x8a\xb5\x18\x01\x04\x12C\n" +
-	"\aGetExec\x12\x16.swarmnet.v1.ObjectRef\x1a\x19.swarmnet.v1.PreparedExec\"\x05\x8a\xb5\x18\x01\x04\x12N\n" +
+	"\x11DisconnectNetwork\x12%.swarmnet.v1.DisconnectNetworkRequest\x1a\x14.swarmnet.v1.Sandbox\"\x05\x8a\xb5\x18\x01\x04\x12J\n" +
+	"\x04Exec\x12\x18.swarmnet.v1.ExecRequest\x1a\x19.swarmnet.v1.ExecResponse\"\t\x8a\xb5\x18\x01\x04\xe0\xb5\x18\x01(\x010\x01\x12K\n" +
+	"\vPrepareExec\x12\x16.swarmnet.v1.ExecStart\x1a\x19.swarmnet.v1.PreparedExec\"\t\x8a\xb5\x18\x01\x04\xe0\xb5\x18\x01\x12G\n" +
+	"\aGetExec\x12\x16.swarmnet.v1.ObjectRef\x1a\x19.swarmnet.v1.PreparedExec\"\t\x8a\xb5\x18\x01\x04\xe0\xb5\x18\x01\x12R\n" +
 	"\n" +
-	"ResizeExec\x12\x1e.swarmnet.v1.ResizeExecRequest\x1a\x19.swarmnet.v1.PreparedExec\"\x05\x8a\xb5\x18\x01\x04\x12E\n" +
-	"\x06Events\x12\x1a.swarmnet.v1.EventsRequest\x1a\x12.swarmnet.v1.Event\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01\x12D\n" +
-	"\x04Logs\x12\x18.swarmnet.v1.LogsRequest\x1a\x15.swarmnet.v1.LogChunk\"\t\x8a\xb5\x18\x01\x04е\x18\x020\x01\x12>\n" +
-	"\bStatFile\x12\x14.swarmnet.v1.FileRef\x1a\x15.swarmnet.v1.FileStat\"\x05\x8a\xb5\x18\x01\x04\x12A\n" +
-	"\tReadFiles\x12\x14.swarmnet.v1.FileRef\x1a\x15.swarmnet.v1.TarChunk\"\x05\x8a\xb5\x18\x01\x040\x01\x12V\n" +
+	"ResizeExec\x12\x1e.swarmnet.v1.ResizeExecRequest\x1a\x19.swarmnet.v1.PreparedExec\"\t\x8a\xb5\x18\x01\x04\xe0\xb5\x18\x01\x12E\n" +
+	"\x06Events\x12\x1a.swarmnet.v1.EventsRequest\x1a\x12.swarmnet.v1.Event\"\t\x8a\xb5\x18\x01\x04е\x18\x010\x01\x12H\n" +
+	"\x04Logs\x12\x18.swarmnet.v1.LogsRequest\x1a\x15.swarmnet.v1.LogChunk\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x010\x01\x12B\n" +
+	"\bStatFile\x12\x14.swarmnet.v1.FileRef\x1a\x15.swarmnet.v1.FileStat\"\t\x8a\xb5\x18\x01\x04\xe0\xb5\x18\x01\x12E\n" +
+	"\tReadFiles\x12\x14.swarmnet.v1.FileRef\x1a\x15.swarmnet.v1.TarChunk\"\t\x8a\xb5\x18\x01\x04\xe0\xb5\x18\x010\x01\x12Z\n" +
 	"\n" +
-	"WriteFiles\x12\x1e.swarmnet.v1.WriteFilesRequest\x1a\x1f.swarmnet.v1.WriteFilesResponse\"\x05\x8a\xb5\x18\x01\x04(\x01\x12d\n" +
+	"WriteFiles\x12\x1e.swarmnet.v1.WriteFilesRequest\x1a\x1f.swarmnet.v1.WriteFilesResponse\"\t\x8a\xb5\x18\x01\x04\xe0\xb5\x18\x01(\x01\x12d\n" +
 	"\x0eContainerSizes\x12\".swarmnet.v1.ContainerSizesRequest\x1a#.swarmnet.v1.ContainerSizesResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12N\n" +
 	"\bTagImage\x12\x1c.swarmnet.v1.TagImageRequest\x1a\x1d.swarmnet.v1.TagImageResponse\"\x05\x8a\xb5\x18\x01\x04\x12L\n" +
 	"\n" +

@@ -205,7 +205,9 @@ type CallBackQuestion struct {
 	// The client's address or user, and the manager's name.
 	From string `protobuf:"bytes,7,opt,name=from,proto3" json:"from,omitempty"`
 	// The client has bound Docker's socket read-only. Beside its role, it may read logs and variables.
-	Observer      bool `protobuf:"varint,8,opt,name=observer,proto3" json:"observer,omitempty"`
+	Observer bool `protobuf:"varint,8,opt,name=observer,proto3" json:"observer,omitempty"`
+	// The stacks of the role ADMIN_ROLE_STACK.
+	Scope         *StackScope `protobuf:"bytes,9,opt,name=scope,proto3" json:"scope,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -294,6 +296,13 @@ func (x *CallBackQuestion) GetObserver() bool {
 		return x.Observer
 	}
 	return false
+}
+
+func (x *CallBackQuestion) GetScope() *StackScope {
+	if x != nil {
+		return x.Scope
+	}
+	return nil
 }
 
 // MoveVolumeRequest names a volume and its destination.
@@ -1095,7 +1104,7 @@ const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"\vLocatedTask\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x12\n" +
-	"\x04node\x18\x03 \x01(\tR\x04node\"\xf2\x01\n" +
+	"\x04node\x18\x03 \x01(\tR\x04node\"\xa1\x02\n" +
 	"\x10CallBackQuestion\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\amanager\x18\x02 \x01(\tR\amanager\x12*\n" +
@@ -1104,7 +1113,8 @@ const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"\x04cert\x18\x05 \x01(\tR\x04cert\x120\n" +
 	"\x05until\x18\x06 \x01(\v2\x1a.google.protobuf.TimestampR\x05until\x12\x12\n" +
 	"\x04from\x18\a \x01(\tR\x04from\x12\x1a\n" +
-	"\bobserver\x18\b \x01(\bR\bobserver\"M\n" +
+	"\bobserver\x18\b \x01(\bR\bobserver\x12-\n" +
+	"\x05scope\x18\t \x01(\v2\x17.swarmnet.v1.StackScopeR\x05scope\"M\n" +
 	"\x11MoveVolumeRequest\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x14\n" +
@@ -1166,18 +1176,18 @@ const file_swarmnet_v1_relay_proto_rawDesc = "" +
 	"\x06offset\x18\x04 \x01(\x03R\x06offset\"]\n" +
 	"\x11KeepImageQuestion\x12.\n" +
 	"\x06source\x18\x01 \x01(\v2\x16.swarmnet.v1.ImageCopyR\x06source\x12\x18\n" +
-	"\amanager\x18\x02 \x01(\tR\amanager2\xfa\x03\n" +
+	"\amanager\x18\x02 \x01(\tR\amanager2\xfe\x03\n" +
 	"\x05Relay\x12H\n" +
 	"\x06Locate\x12\x16.swarmnet.v1.ObjectRef\x1a\x1b.swarmnet.v1.LocateResponse\"\t\x8a\xb5\x18\x01\x04е\x18\x01\x12@\n" +
 	"\aConnect\x12\x12.swarmnet.v1.Chunk\x1a\x12.swarmnet.v1.Chunk\"\t\x8a\xb5\x18\x01\x04е\x18\x01(\x010\x01\x12>\n" +
 	"\bCallBack\x12\x12.swarmnet.v1.Chunk\x1a\x12.swarmnet.v1.Chunk\"\x06\x8a\xb5\x18\x02\x02\x03(\x010\x01\x12<\n" +
 	"\x06Detour\x12\x12.swarmnet.v1.Chunk\x1a\x12.swarmnet.v1.Chunk\"\x06\x8a\xb5\x18\x02\x02\x03(\x010\x01\x12V\n" +
 	"\n" +
-	"MoveVolume\x12\x1e.swarmnet.v1.MoveVolumeRequest\x1a\x1f.swarmnet.v1.MoveVolumeProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12J\n" +
-	"\tFindImage\x12\x16.swarmnet.v1.ObjectRef\x1a\x18.swarmnet.v1.ImageCopies\"\v\x8a\xb5\x18\x03\x04\x02\x03е\x18\x02\x12C\n" +
-	"\tFetchBlob\x12\x18.swarmnet.v1.BlobRequest\x1a\x12.swarmnet.v1.Chunk\"\x06\x8a\xb5\x18\x02\x02\x030\x012\xb5\x02\n" +
-	"\bTransfer\x12=\n" +
-	"\x04Dial\x12\x12.swarmnet.v1.Chunk\x1a\x12.swarmnet.v1.Chunk\"\t\x8a\xb5\x18\x01\x04е\x18\x02(\x010\x01\x12R\n" +
+	"MoveVolume\x12\x1e.swarmnet.v1.MoveVolumeRequest\x1a\x1f.swarmnet.v1.MoveVolumeProgress\"\x05\x8a\xb5\x18\x01\x040\x01\x12N\n" +
+	"\tFindImage\x12\x16.swarmnet.v1.ObjectRef\x1a\x18.swarmnet.v1.ImageCopies\"\x0f\x8a\xb5\x18\x03\x04\x02\x03е\x18\x02\xe0\xb5\x18\x01\x12C\n" +
+	"\tFetchBlob\x12\x18.swarmnet.v1.BlobRequest\x1a\x12.swarmnet.v1.Chunk\"\x06\x8a\xb5\x18\x02\x02\x030\x012\xb9\x02\n" +
+	"\bTransfer\x12A\n" +
+	"\x04Dial\x12\x12.swarmnet.v1.Chunk\x1a\x12.swarmnet.v1.Chunk\"\r\x8a\xb5\x18\x01\x04е\x18\x02\xe0\xb5\x18\x01(\x010\x01\x12R\n" +
 	"\fExportVolume\x12 .swarmnet.v1.ExportVolumeRequest\x1a\x17.swarmnet.v1.VolumePart\"\x05\x8a\xb5\x18\x01\x040\x01\x12S\n" +
 	"\fImportVolume\x12\x17.swarmnet.v1.VolumePart\x1a!.swarmnet.v1.ImportVolumeResponse\"\x05\x8a\xb5\x18\x01\x04(\x01\x12A\n" +
 	"\bReadBlob\x12\x18.swarmnet.v1.BlobRequest\x1a\x12.swarmnet.v1.Chunk\"\x05\x8a\xb5\x18\x01\x040\x01B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
@@ -1214,46 +1224,48 @@ var file_swarmnet_v1_relay_proto_goTypes = []any{
 	nil,                           // 15: swarmnet.v1.ImportVolumeStart.LabelsEntry
 	(AdminRole)(0),                // 16: swarmnet.v1.AdminRole
 	(*timestamppb.Timestamp)(nil), // 17: google.protobuf.Timestamp
-	(*VolumeNames)(nil),           // 18: swarmnet.v1.VolumeNames
-	(*ObjectRef)(nil),             // 19: swarmnet.v1.ObjectRef
+	(*StackScope)(nil),            // 18: swarmnet.v1.StackScope
+	(*VolumeNames)(nil),           // 19: swarmnet.v1.VolumeNames
+	(*ObjectRef)(nil),             // 20: swarmnet.v1.ObjectRef
 }
 var file_swarmnet_v1_relay_proto_depIdxs = []int32{
 	2,  // 0: swarmnet.v1.LocateResponse.tasks:type_name -> swarmnet.v1.LocatedTask
 	16, // 1: swarmnet.v1.CallBackQuestion.role:type_name -> swarmnet.v1.AdminRole
 	17, // 2: swarmnet.v1.CallBackQuestion.until:type_name -> google.protobuf.Timestamp
-	8,  // 3: swarmnet.v1.VolumePart.start:type_name -> swarmnet.v1.ImportVolumeStart
-	15, // 4: swarmnet.v1.ImportVolumeStart.labels:type_name -> swarmnet.v1.ImportVolumeStart.LabelsEntry
-	12, // 5: swarmnet.v1.ImageCopies.copies:type_name -> swarmnet.v1.ImageCopy
-	17, // 6: swarmnet.v1.ImageCopy.loaded:type_name -> google.protobuf.Timestamp
-	18, // 7: swarmnet.v1.ImageCopy.volumes:type_name -> swarmnet.v1.VolumeNames
-	12, // 8: swarmnet.v1.KeepImageQuestion.source:type_name -> swarmnet.v1.ImageCopy
-	19, // 9: swarmnet.v1.Relay.Locate:input_type -> swarmnet.v1.ObjectRef
-	0,  // 10: swarmnet.v1.Relay.Connect:input_type -> swarmnet.v1.Chunk
-	0,  // 11: swarmnet.v1.Relay.CallBack:input_type -> swarmnet.v1.Chunk
-	0,  // 12: swarmnet.v1.Relay.Detour:input_type -> swarmnet.v1.Chunk
-	4,  // 13: swarmnet.v1.Relay.MoveVolume:input_type -> swarmnet.v1.MoveVolumeRequest
-	19, // 14: swarmnet.v1.Relay.FindImage:input_type -> swarmnet.v1.ObjectRef
-	13, // 15: swarmnet.v1.Relay.FetchBlob:input_type -> swarmnet.v1.BlobRequest
-	0,  // 16: swarmnet.v1.Transfer.Dial:input_type -> swarmnet.v1.Chunk
-	6,  // 17: swarmnet.v1.Transfer.ExportVolume:input_type -> swarmnet.v1.ExportVolumeRequest
-	7,  // 18: swarmnet.v1.Transfer.ImportVolume:input_type -> swarmnet.v1.VolumePart
-	13, // 19: swarmnet.v1.Transfer.ReadBlob:input_type -> swarmnet.v1.BlobRequest
-	1,  // 20: swarmnet.v1.Relay.Locate:output_type -> swarmnet.v1.LocateResponse
-	0,  // 21: swarmnet.v1.Relay.Connect:output_type -> swarmnet.v1.Chunk
-	0,  // 22: swarmnet.v1.Relay.CallBack:output_type -> swarmnet.v1.Chunk
-	0,  // 23: swarmnet.v1.Relay.Detour:output_type -> swarmnet.v1.Chunk
-	5,  // 24: swarmnet.v1.Relay.MoveVolume:output_type -> swarmnet.v1.MoveVolumeProgress
-	11, // 25: swarmnet.v1.Relay.FindImage:output_type -> swarmnet.v1.ImageCopies
-	0,  // 26: swarmnet.v1.Relay.FetchBlob:output_type -> swarmnet.v1.Chunk
-	0,  // 27: swarmnet.v1.Transfer.Dial:output_type -> swarmnet.v1.Chunk
-	7,  // 28: swarmnet.v1.Transfer.ExportVolume:output_type -> swarmnet.v1.VolumePart
-	9,  // 29: swarmnet.v1.Transfer.ImportVolume:output_type -> swarmnet.v1.ImportVolumeResponse
-	0,  // 30: swarmnet.v1.Transfer.ReadBlob:output_type -> swarmnet.v1.Chunk
-	20, // [20:31] is the sub-list for method output_type
-	9,  // [9:20] is the sub-list for method input_type
-	9,  // [9:9] is the sub-list for extension type_name
-	9,  // [9:9] is the sub-list for extension extendee
-	0,  // [0:9] is the sub-list for field type_name
+	18, // 3: swarmnet.v1.CallBackQuestion.scope:type_name -> swarmnet.v1.StackScope
+	8,  // 4: swarmnet.v1.VolumePart.start:type_name -> swarmnet.v1.ImportVolumeStart
+	15, // 5: swarmnet.v1.ImportVolumeStart.labels:type_name -> swarmnet.v1.ImportVolumeStart.LabelsEntry
+	12, // 6: swarmnet.v1.ImageCopies.copies:type_name -> swarmnet.v1.ImageCopy
+	17, // 7: swarmnet.v1.ImageCopy.loaded:type_name -> google.protobuf.Timestamp
+	19, // 8: swarmnet.v1.ImageCopy.volumes:type_name -> swarmnet.v1.VolumeNames
+	12, // 9: swarmnet.v1.KeepImageQuestion.source:type_name -> swarmnet.v1.ImageCopy
+	20, // 10: swarmnet.v1.Relay.Locate:input_type -> swarmnet.v1.ObjectRef
+	0,  // 11: swarmnet.v1.Relay.Connect:input_type -> swarmnet.v1.Chunk
+	0,  // 12: swarmnet.v1.Relay.CallBack:input_type -> swarmnet.v1.Chunk
+	0,  // 13: swarmnet.v1.Relay.Detour:input_type -> swarmnet.v1.Chunk
+	4,  // 14: swarmnet.v1.Relay.MoveVolume:input_type -> swarmnet.v1.MoveVolumeRequest
+	20, // 15: swarmnet.v1.Relay.FindImage:input_type -> swarmnet.v1.ObjectRef
+	13, // 16: swarmnet.v1.Relay.FetchBlob:input_type -> swarmnet.v1.BlobRequest
+	0,  // 17: swarmnet.v1.Transfer.Dial:input_type -> swarmnet.v1.Chunk
+	6,  // 18: swarmnet.v1.Transfer.ExportVolume:input_type -> swarmnet.v1.ExportVolumeRequest
+	7,  // 19: swarmnet.v1.Transfer.ImportVolume:input_type -> swarmnet.v1.VolumePart
+	13, // 20: swarmnet.v1.Transfer.ReadBlob:input_type -> swarmnet.v1.BlobRequest
+	1,  // 21: swarmnet.v1.Relay.Locate:output_type -> swarmnet.v1.LocateResponse
+	0,  // 22: swarmnet.v1.Relay.Connect:output_type -> swarmnet.v1.Chunk
+	0,  // 23: swarmnet.v1.Relay.CallBack:output_type -> swarmnet.v1.Chunk
+	0,  // 24: swarmnet.v1.Relay.Detour:output_type -> swarmnet.v1.Chunk
+	5,  // 25: swarmnet.v1.Relay.MoveVolume:output_type -> swarmnet.v1.MoveVolumeProgress
+	11, // 26: swarmnet.v1.Relay.FindImage:output_type -> swarmnet.v1.ImageCopies
+	0,  // 27: swarmnet.v1.Relay.FetchBlob:output_type -> swarmnet.v1.Chunk
+	0,  // 28: swarmnet.v1.Transfer.Dial:output_type -> swarmnet.v1.Chunk
+	7,  // 29: swarmnet.v1.Transfer.ExportVolume:output_type -> swarmnet.v1.VolumePart
+	9,  // 30: swarmnet.v1.Transfer.ImportVolume:output_type -> swarmnet.v1.ImportVolumeResponse
+	0,  // 31: swarmnet.v1.Transfer.ReadBlob:output_type -> swarmnet.v1.Chunk
+	21, // [21:32] is the sub-list for method output_type
+	10, // [10:21] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_swarmnet_v1_relay_proto_init() }

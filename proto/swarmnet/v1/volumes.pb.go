@@ -34,6 +34,8 @@ const (
 	PathState_PATH_STATE_EMPTY PathState = 2
 	// A file, or any other directory.
 	PathState_PATH_STATE_PRESENT PathState = 3
+	// The caller's certificate for stacks has no grant to bind the path.
+	PathState_PATH_STATE_FORBIDDEN PathState = 4
 )
 
 // Enum value maps for PathState.
@@ -43,12 +45,14 @@ var (
 		1: "PATH_STATE_MISSING",
 		2: "PATH_STATE_EMPTY",
 		3: "PATH_STATE_PRESENT",
+		4: "PATH_STATE_FORBIDDEN",
 	}
 	PathState_value = map[string]int32{
 		"PATH_STATE_UNSPECIFIED": 0,
 		"PATH_STATE_MISSING":     1,
 		"PATH_STATE_EMPTY":       2,
 		"PATH_STATE_PRESENT":     3,
+		"PATH_STATE_FORBIDDEN":   4,
 	}
 )
 
@@ -1518,12 +1522,13 @@ const file_swarmnet_v1_volumes_proto_rawDesc = "" +
 	"\x16ActivateVolumeResponse\x12\x18\n" +
 	"\aawaited\x18\x01 \x03(\tR\aawaited\x12\x1a\n" +
 	"\bservices\x18\x02 \x03(\tR\bservices\x12\x14\n" +
-	"\x05notes\x18\x03 \x03(\tR\x05notes*m\n" +
+	"\x05notes\x18\x03 \x03(\tR\x05notes*\x87\x01\n" +
 	"\tPathState\x12\x1a\n" +
 	"\x16PATH_STATE_UNSPECIFIED\x10\x00\x12\x16\n" +
 	"\x12PATH_STATE_MISSING\x10\x01\x12\x14\n" +
 	"\x10PATH_STATE_EMPTY\x10\x02\x12\x16\n" +
-	"\x12PATH_STATE_PRESENT\x10\x03B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
+	"\x12PATH_STATE_PRESENT\x10\x03\x12\x18\n" +
+	"\x14PATH_STATE_FORBIDDEN\x10\x04B;Z9github.com/swarmnet/swarmnet/proto/swarmnet/v1;swarmnetv1b\x06proto3"
 
 var (
 	file_swarmnet_v1_volumes_proto_rawDescOnce sync.Once
