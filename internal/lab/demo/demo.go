@@ -67,7 +67,8 @@ func Run(ctx context.Context, w io.Writer, c Config) (err error) {
 			step{"Failover: its holder is cut off and loses its power while requests go on", t.failure},
 			step{"The node comes back", t.back})
 	}
-	steps = append(steps, step{"A stack of containers, from a Compose file", t.containers})
+	steps = append(steps, step{"A stack of containers, from a Compose file", t.containers},
+		step{"A certificate for previews cannot touch the rest", t.stackCertificate})
 	if !c.Short {
 		steps = append(steps, step{"Gossip: a worker follows an update without its managers", t.withoutManager})
 	}

@@ -14,8 +14,9 @@ import (
 )
 
 const (
-	webPort   = 8080
-	probePort = 9000
+	webPort     = 8080
+	probePort   = 9000
+	managerPort = 4747
 
 	// patience bounds each wait. On an idle machine, all conditions are true within seconds.
 	patience = 3 * time.Minute
