@@ -28,6 +28,7 @@ var scenarios = []scenario{
 	{"everyday", "containers, memory, logs, DNS and nginx, against Docker Swarm", everyday},
 	{"commands", "each command through each interface, beside 30 and 300 services, against Docker Swarm", compareCommands},
 	{"convergence", "how soon all nodes follow a new task, a crash and a power cut, against Docker Swarm", convergence},
+	{"stack-certificates", "a deploy of 100 services under a certificate for its stack, against an operator's", stackCertCosts},
 	{"deploy", "CPU, memory and traffic at rest and in a deploy, against the last release", deployCosts},
 	{"remote", "exec from a manager, a volume's move against `tar | ssh`, and a new layer of an image", remoteWork},
 	{"mesh", "a published port against the same rules by hand, HAProxy and a direct connection", publishedPorts},
@@ -49,7 +50,7 @@ var scenarios = []scenario{
 
 // withoutLab lists the scenarios that do not use the common lab.
 var withoutLab = []string{
-	"homes", "idle-home", "everyday", "convergence", "deploy", "forming",
+	"homes", "idle-home", "everyday", "convergence", "deploy", "forming", "stack-certificates",
 	"encrypted", "containers", "mesh", "idle", "programming", "policies", "endpoints",
 	"floating", "swarm", "startup", "growth", "sizes", "flows", "remote", "limits", "range", "commands", "bans",
 }
