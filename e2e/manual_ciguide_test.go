@@ -85,8 +85,8 @@ func (r *guideReader) checkRunsAndPreview() {
 	r.sh("n1", "$(sed -n s/^ExecStart=//p "+r.home+"/shop-report.service)", "v1 reports|0")
 	r.lacks("n1", "swarmnet volume ls --cluster", "pr42")
 	// No node has had this release, so the run must pull it with the login of its service.
-	r.inPipeline(`swarmnet service create --name idle --replicas 0 --with-registry-auth $IMAGE:v4
-		swarmnet service run idle env`, "RELEASE=v4")
+	r.inPipeline(`swarmnet service create --name shop_idle --network shop_default --replicas 0 --with-registry-auth $IMAGE:v4
+		swarmnet service run shop_idle env`, "RELEASE=v4")
 }
 
 // loseManager makes all nodes managers, and cuts the power of one. The pipeline lists that one first.
