@@ -44,14 +44,16 @@ func (in Input) namesAround(s model.Service) map[string][]model.Service {
 	return out
 }
 
-// ambiguous reports the names that mean services of several stacks, none of which is the client's.
+// ambiguous reports the names that mean services of several stacks, none of which is the client's. A service's own name
+// means only that service.
 func ambiguous(s model.Service, names map[string][]model.Service) (out []Finding) {
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		all := names[name]
 		isOwn := slices.ContainsFunc(all, func(other model.Service) bool { return sameStack(s, other) })
 		stackOf := func(of model.Service) string { return of.Spec.Labels[dnsnames.LabelStack] }
 		clashes := slices.ContainsFunc(all, func(other model.Service) bool { return stackOf(other) != stackOf(all[0]) })
-		if clashes && !isOwn && len(out) < mostCauses {
+		isServiceName := slices.ContainsFunc(all, func(other model.Service) bool { return other.Spec.Name == name })
+		if clashes && !isOwn && !isServiceName && len(out) < mostCauses {
 			services := ordered.Map(all, func(other model.Service) string { return other.Spec.Name })
 			out = append(out, ServiceObject(s).note("names",
 				"ambiguous name: on its networks, "+name+" resolves to "+few(services),

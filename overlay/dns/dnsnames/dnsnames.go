@@ -1,4 +1,4 @@
-// Package dnsnames tells to which stack or project a DNS name belongs, and which aliases are only fallbacks.
+// Package dnsnames tells to which stack or project a name belongs, and which aliases are only fallbacks.
 //
 // The aliases that a stack derives from container_name and links are fallbacks: they yield to the other names on a
 // client's networks. A stack's service lists its explicit aliases, then its key, then its fallbacks. Every

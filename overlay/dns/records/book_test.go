@@ -26,8 +26,9 @@ func TestBookKnowsTheSame(t *testing.T) {
 			set.Nodes[id] = model.Node{ID: id, Index: uint16(i + 1)}
 		}
 		nets := []model.NetworkID{"app", "db"}
-		for _, id := range nets {
-			set.Networks[id] = model.Network{ID: id, Spec: model.NetworkSpec{Name: string(id), Driver: model.DriverOverlay}}
+		for i, id := range nets {
+			name := []string{"shop_app", "db"}[i]
+			set.Networks[id] = model.Network{ID: id, Spec: model.NetworkSpec{Name: name, Driver: model.DriverOverlay}}
 		}
 		change := func() {
 			set.Services, set.Endpoints, view.Endpoints = maps.Clone(set.Services), maps.Clone(set.Endpoints), maps.Clone(view.Endpoints)
@@ -48,7 +49,7 @@ func TestBookKnowsTheSame(t *testing.T) {
 				for i := range pick("networks", 3) {
 					att := model.NetworkAttachment{Network: nets[i]}
 					if pick("aliased", 2) == 0 {
-						att.Aliases = append(key, []string{"cache", "s0", "t1"}[pick("alias", 3)])
+						att.Aliases = append(key, []string{"cache", "s0", "t1", "shop_s0"}[pick("alias", 4)])
 					}
 					svc.Spec.Networks = append(svc.Spec.Networks, att)
 					svc.VIPs = append(svc.VIPs, model.VIP{Network: nets[i], Addr: netip.AddrFrom4([4]byte{10, byte(i), 9, byte(s)})})
@@ -89,6 +90,9 @@ func TestBookKnowsTheSame(t *testing.T) {
 			got, want := shown(b.Compute(to)), shown(Compute(set, view))
 			if got != want {
 				t.Fatalf("got\n%s\nwant\n%s", got, want)
+			}
+			if differences := b.last.Differences(Compute(set, view)); differences != nil {
+				t.Fatal(differences)
 			}
 		}
 	})

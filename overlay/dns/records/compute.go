@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
@@ -23,6 +24,8 @@ import (
 //	aliases of an endpoint            the endpoint's addresses, while its task exists
 //	fallback aliases of a service     like its other aliases, unless they are among the names above
 //	hostname                          the endpoint's addresses, unless it is one of the names above
+//
+// SERVICE and its other forms hide all aliases and containers of that name.
 //
 // The names of a service or container exist until it is removed. So if nothing runs, they lead neither to an upstream
 // nor to another stack. Some networks have no names: see model.Network.HasNames.
@@ -106,10 +109,15 @@ func (z *zone) addService(s model.Service, att model.NetworkAttachment, usable [
 		}
 		add(rank+"tasks."+name, true, tasks, names)
 	}
-	addName(regularKey, s.Spec.Name)
+	addName(serviceKey, s.Spec.Name)
 	regular, fallbacks := dnsnames.Split(&s.Spec, att.Aliases)
+	stackKey := z.keyOnOwnNetwork(&s.Spec)
 	for _, name := range regular {
 		addName(regularKey, name)
+		if name == stackKey {
+			key := strings.ToLower(name)
+			z.names[key].isStackKey, z.names["tasks."+key].isStackKey = true, true
+		}
 	}
 	for _, name := range fallbacks {
 		addName(fallbackKey, name)

@@ -44,7 +44,7 @@ func withCache(aliases []string, other model.Service) *Records {
 func TestAFallbackAliasYieldsToOtherNames(t *testing.T) {
 	const first, second, both = "[10.0.0.1]", "[10.0.0.2]", "[10.0.0.1 10.0.0.2]"
 	fallback := []string{"cache", "redis"}
-	redis := numbered(2, "redis", "front")
+	redis, shopRedis := numbered(2, "redis", "front"), numbered(2, "shop_redis", "front", "redis")
 	for name, tc := range map[string]struct {
 		aliases []string
 		other   model.Service
@@ -56,8 +56,8 @@ func TestAFallbackAliasYieldsToOtherNames(t *testing.T) {
 		"on a later network":      {fallback, numbered(2, "redis", "back"), second},
 		"only an old task has it": {[]string{"cache"}, redis, second},
 		"another fallback":        {fallback, numbered(2, "shop_a-b", "front", "a.b", "redis"), both},
-		"explicit":                {[]string{"redis", "cache"}, redis, both},
-		"explicit, after the key": {[]string{"cache", "redis", "cache"}, redis, both},
+		"explicit":                {[]string{"redis", "cache"}, shopRedis, both},
+		"explicit, after the key": {[]string{"cache", "redis", "cache"}, shopRedis, both},
 	} {
 		r := withCache(tc.aliases, tc.other)
 		if got, _ := r.Lookup(frontAndBack, "redis"); fmt.Sprint(got.Addrs) != tc.want {

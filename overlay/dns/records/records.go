@@ -34,6 +34,8 @@ type entry struct {
 	from   changes.Owner // the service that has the name
 	shared bool          // other services have it, too
 	offers []portOffer   // of those that publish ports
+	// isStackKey is set for the key of a stack's service on that stack's own network.
+	isStackKey bool
 }
 
 // find returns the entry of a name, or nil.
