@@ -81,6 +81,9 @@ func (b *builder) volume(m *mount.Mount, n *node) {
 		}
 		return
 	}
+	if declared.get("name").str() != "" {
+		b.namedVolumes[m.Source] = true
+	}
 	o.Labels = b.labels(declared.get("labels"), options.get("labels"))
 	if driver.str() != "" && driver.text != "local" {
 		b.refuse(driver.Place, "swarmnet has no volume plugin %s: the driver local mounts NFS and CIFS", driver.text)

@@ -29,6 +29,8 @@ type Stack struct {
 	Inactive []string
 	// ExternalVolumes has the names of those that services use, with their declarations.
 	ExternalVolumes map[string]Place
+	// NamedVolumes has the names of the other used volumes, if the files spell them out.
+	NamedVolumes map[string]bool
 	// Compose is Options.Compose.
 	Compose bool
 	// AllowPrivileged is Options.AllowPrivileged.
@@ -78,14 +80,16 @@ type builder struct {
 	jobs            map[*node]bool   // the services whose completion another one awaits
 	aliases         map[*node][]alias
 	externalVolumes map[string]Place
+	namedVolumes    map[string]bool
 }
 
 // Stack returns the objects for a stack with a name. It reads no secrets or configs. The error is of type Problems.
 func (d *Document) Stack(name string) (Stack, error) {
 	b := builder{reader: d.r, root: d.root, name: name, networks: map[string]Place{}, secrets: map[*node]bool{}}
 	b.floats, b.jobs, b.aliases = d.Floats, b.awaited(d.root), b.planAliases()
-	b.externalVolumes = map[string]Place{}
+	b.externalVolumes, b.namedVolumes = map[string]Place{}, map[string]bool{}
 	out := Stack{Name: name, ExternalVolumes: b.externalVolumes, Compose: b.Compose, AllowPrivileged: b.AllowPrivileged}
+	out.NamedVolumes = b.namedVolumes
 	for _, key := range d.root.get("services").names() {
 		n := d.root.get("services", key)
 		if b.active(n) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/client/docker/compose"
 	"github.com/swarmnet/swarmnet/client/docker/dockerspec"
+	"github.com/swarmnet/swarmnet/client/docker/stack"
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/spec/ownlabels"
 	"github.com/swarmnet/swarmnet/internal/spec/protections"
@@ -65,6 +66,9 @@ func (c *call) readSpec(s ops.Service) (spec model.ServiceSpec, warnings []strin
 			return spec, nil, err
 		}
 		warnings = append(warnings, lines...)
+		if err := stack.CheckLeftVolumes(c.ctx, c.ops, spec); err != nil {
+			return spec, nil, fail(http.StatusConflict, "%v", err)
+		}
 	}
 	spec.DockerForm = dockerspec.Form(req, spec, old)
 	if isDeploy(req) && s.GaveUp() {

@@ -29,6 +29,9 @@ func (p *Plan) planData(ctx context.Context) {
 		p.tellOfOldVolumes(s, filled)
 		p.tellOfProjectVolumes(s, filled)
 	}
+	for _, s := range p.services {
+		p.checkLeftVolumes(ctx, s, filled)
+	}
 }
 
 func replacesTasks(a, b model.ServiceSpec) bool {

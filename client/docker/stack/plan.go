@@ -90,6 +90,7 @@ func newPlan(ctx context.Context, c ops.Client, s compose.Stack, o Options, move
 	if err := p.readCluster(ctx); err != nil {
 		return p, err
 	}
+	p.borrowNamedVolumes()
 	if err := p.planBinds(ctx); err != nil {
 		return p, cmp.Or(ctx.Err(), err)
 	}
