@@ -8,6 +8,7 @@ import (
 	"github.com/swarmnet/swarmnet/client/ops"
 	"github.com/swarmnet/swarmnet/internal/util/ordered"
 	"github.com/swarmnet/swarmnet/model"
+	"github.com/swarmnet/swarmnet/overlay/dns/dnsnames"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 	"github.com/swarmnet/swarmnet/proto/wire"
 )
@@ -127,6 +128,12 @@ func (c *call) updateSecret(kind model.SecretKind) error {
 	}
 	if p.Name != "" && p.Name != s.Name {
 		return invalid("%s %s keeps its name: make another for %s", kind, s.Name, p.Name)
+	}
+	// `docker stack deploy` updates whatever has the name, and the stacks shop and shop_a can give the same one.
+	owner, sender := dnsnames.ScopeOf(s.Name, s.Labels), dnsnames.ScopeOf(s.Name, p.Labels)
+	if owner != "" && sender != "" && owner != sender {
+		return fail(http.StatusConflict, "%s %s belongs to stack %s: rename it, or declare it external to share it",
+			kind, s.Name, owner)
 	}
 	p.Name, p.Mode = s.Name, pb.PutSecretMode_PUT_SECRET_MODE_UPDATE
 	if _, err := c.ops.PutSecret(c.ctx, p); err != nil {
