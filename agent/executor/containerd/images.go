@@ -144,7 +144,8 @@ func (c *client) list(ctx context.Context) ([]*stored, error) {
 }
 
 // group returns the images of records that are ordered by name. Services pull by NAME:TAG@DIGEST, so several images may
-// have one tag. It leads to the one that was pulled or loaded under it alone, or else to the last that came.
+// have one tag. It leads to the one that was pulled or loaded under it alone, or else to the last that came
+// with a confirmed tag.
 func group(records []*images.Image) (out []*stored) {
 	byRef := map[model.ImageRef]*stored{}
 	for _, m := range records {
@@ -170,7 +171,7 @@ func group(records []*images.Image) (out []*stored) {
 	byTag := map[string]*stored{}
 	for _, s := range out {
 		other := byTag[s.ref.Short()]
-		if s.ref.Tag != "" && (other == nil || s.cameByTag() || !other.cameByTag() && s.came.After(other.came)) {
+		if s.hasConfirmedTag() && (other == nil || s.cameByTag() || !other.cameByTag() && s.came.After(other.came)) {
 			byTag[s.ref.Short()] = s
 		}
 	}

@@ -33,13 +33,19 @@ type Copy struct {
 	LoadedHere bool
 	OfManager  bool                // it was loaded into a manager
 	Open       registry.BlobSource // nil on this node
+
+	unconfirmed bool // see unconfirmedLabel
 }
 
 func (c Copy) labels() map[string]string {
-	if c.Loaded.IsZero() {
-		return nil
+	labels := map[string]string{}
+	if !c.Loaded.IsZero() {
+		labels[copiedLabel] = c.Loaded.Format(time.RFC3339Nano)
 	}
-	return map[string]string{copiedLabel: c.Loaded.Format(time.RFC3339Nano)}
+	if c.unconfirmed {
+		labels[unconfirmedLabel] = "true"
+	}
+	return labels
 }
 
 // loaded returns the time of the last load on any node, or zero.
@@ -80,10 +86,11 @@ func (e *Engine) Copies(ctx context.Context, refs []model.ImageRef) ([][]Copy, e
 	out := make([][]Copy, len(refs))
 	return out, e.do(ctx, func(c *client) error {
 		return c.versions(ctx, refs, func(i int, s *stored, t tree) {
-			if s.current || refs[i].Digest != "" || !s.loaded().IsZero() {
+			if s.current || refs[i].Digest != "" || !s.loaded().IsZero() && s.hasConfirmedTag() {
+				loadedHere := s.loadedHere() && s.ref.Short() == refs[i].Short() // a digest finds it under any name
 				out[i] = append(out[i], Copy{
 					Root: t.path[0], Size: t.size(), Platforms: c.platforms(ctx, s),
-					Loaded: s.loaded(), LoadedHere: s.loadedHere(), Volumes: imagearchive.VolumePaths(t.config.Config),
+					Loaded: s.loaded(), LoadedHere: loadedHere, Volumes: imagearchive.VolumePaths(t.config.Config),
 				})
 			}
 		})
@@ -148,19 +155,24 @@ func (e *Engine) ensureWithPeers(ctx context.Context, c *client, ref model.Image
 
 // copyFrom fetches the version of the first copy from any node that has it. containerd verifies each blob.
 func (e *Engine) copyFrom(ctx context.Context, c *client, ref model.ImageRef, copies []Copy, tell Progress) error {
+	byTag := ref.Digest == "" // then the copies are loads under that tag
 	ref.Digest = cmp.Or(ref.Digest, copies[0].Root.Digest.String())
 	unlock, err := e.lock(ctx, ref.Full())
 	if err != nil {
 		return err
 	}
 	defer unlock()
-	if record, err := c.find(ctx, ref); record != nil || err != nil {
+	record, err := c.find(ctx, ref)
+	lacksTag := byTag && record.GetLabels()[unconfirmedLabel] != ""
+	if record != nil && !lacksTag || err != nil {
 		return err
 	}
+	confirmed := byTag || e.loadConfirmsTag(ctx, ref, copies)
 	return c.leasedAs(ctx, "copy-"+model.DeriveID(ref.Full()), func(ctx context.Context) error {
 		err := ErrNotFound
 		for _, from := range copies {
 			if err != nil && from.Root.Digest.String() == ref.Digest {
+				from.unconfirmed = !confirmed
 				_, err = e.download(ctx, c, ref, from, tell)
 			}
 		}

@@ -170,7 +170,8 @@ func (e *Engine) pull(ctx context.Context, c *client, ref model.ImageRef, has st
 	err = c.leasedAs(ctx, "pull-"+model.DeriveID(ref.Full()), func(ctx context.Context) error {
 		return registries.Fetch(ctx, ref, func(root oci.Descriptor, blobs registry.BlobSource) (err error) {
 			if root.Digest.String() != has {
-				im, err = e.download(ctx, c, ref, Copy{Root: root, Open: blobs}, tell)
+				from := Copy{Root: root, Open: blobs, unconfirmed: !e.registryConfirmsTag(ctx, ref)}
+				im, err = e.download(ctx, c, ref, from, tell)
 			}
 			return err
 		})
