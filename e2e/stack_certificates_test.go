@@ -7,9 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/swarmnet/swarmnet/internal/lab/labtest"
 	"github.com/swarmnet/swarmnet/internal/version"
 )
 
@@ -192,7 +190,7 @@ func TestContainersOfAnOlderWorkerAreClosedToAStackCertificate(t *testing.T) {
 	s.stopDaemon("n1")
 	s.succeeds(s.StartVersion(t.Context(), "n1", binary))
 	s.awaitOutput("n1", "swarmnet cluster info --format '{{.FeatureLevel}}'", fmt.Sprintf("^%d$", version.FeatureLevel))
-	s.succeeds(s.WaitFormed(t.Context(), 1, 2, labtest.Patience(time.Minute)))
+	s.awaitContainerd("n1", "n2")
 	s.file("stack.yml", certifiedStack)
 	s.run(0, "echo noted >notes.txt; KEY=sesame "+deployCertified+"prod; "+issue)
 	s.run(0, asPreviews+"KEY=one "+deployCertified+"pr1; swarmnet service logs pr1_web", "one")
