@@ -102,7 +102,9 @@ func (d *daemon) checkAddressesAreUnique() {
 
 // tableChecks says when the tables at rest are judged.
 type tableChecks struct {
-	checked time.Duration // the last time
+	checked  time.Duration // the last time
+	leader   *node
+	ledSince time.Duration
 }
 
 // restsFor is the time without a change of links and daemons after which the gossip has recovered from it.
@@ -137,7 +139,11 @@ func (w *World) awaitsRepair() bool {
 
 // checkTablesAtRest checks all nodes, with or without a session, once for each state that lasts.
 func (w *World) checkTablesAtRest() {
-	if w.tableChecks.checked > max(w.changedAt, w.relinked) || !w.isAtRest() || w.awaitsRepair() {
+	if leader := w.leader(); leader != w.tableChecks.leader {
+		w.tableChecks.leader, w.tableChecks.ledSince = leader, w.now
+	}
+	hasNewLeader := w.now-w.tableChecks.ledSince < nameDelay // the last one may not have published its last entries
+	if w.tableChecks.checked > max(w.changedAt, w.relinked) || hasNewLeader || !w.isAtRest() || w.awaitsRepair() {
 		return
 	}
 	// A node with a session waits for that to time out before it follows newer tables.
