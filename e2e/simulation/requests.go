@@ -138,7 +138,7 @@ func (p *dataPath) connect(from *node, client *workload, service model.ServiceID
 }
 
 // throughPort returns the outcome of a connection to a service's published port on a node.
-func (p *dataPath) throughPort(n *node, service model.ServiceID) outcome {
+func (p *dataPath) throughPort(n *node, service model.ServiceID, overIPv6 bool) outcome {
 	var backends []netip.Addr
 	for _, port := range p.nodes[n].mesh.Ports {
 		if port.Service == service {
@@ -147,6 +147,7 @@ func (p *dataPath) throughPort(n *node, service model.ServiceID) outcome {
 			}
 		}
 	}
+	backends = filter(backends, func(a netip.Addr) bool { return a.Is6() == overIPv6 })
 	return p.connect(n, nil, service, backends)
 }
 
@@ -269,7 +270,9 @@ func (w *World) withoutEndedTasks(set model.AssignmentSet) model.AssignmentSet {
 
 func (c requestCheck) checkFollower(n *node) {
 	for _, v := range c.unchanged {
-		c.compare("port of "+v.Spec.Name+" on "+n.name, c.frozen.throughPort(n, v.ID), c.actual.throughPort(n, v.ID), 1)
+		for _, overIPv6 := range []bool{false, true} { // the network may have got IPv6 since, which a frozen node lacks
+			c.compare("port of "+v.Spec.Name+" on "+n.name, c.frozen.throughPort(n, v.ID, overIPv6), c.actual.throughPort(n, v.ID, overIPv6), 1)
+		}
 	}
 	for _, id := range sorted(n.loads) {
 		l := n.loads[id]
