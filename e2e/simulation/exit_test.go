@@ -46,6 +46,7 @@ func TestExitStatusesThatWereWrong(t *testing.T) {
 
 		590504713, // a scale waited for the next pull of an image, which was a restart delay of a day away
 		658611270, // the judge expected the managers to give up a lost node before their timeouts had passed
+		483745128, // stack rm waited for the grace period of a task whose node had failed since, and did not name that
 		794694219, // a rollback to the tasks of a paused update retried nothing, and failed with the old error
 	})
 	tellStories(t, basicStories, []uint64{

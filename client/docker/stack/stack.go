@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/swarmnet/swarmnet/client/docker/compose"
@@ -114,14 +115,20 @@ func Remove(ctx context.Context, c ops.Client, name string, how Removing) (bool,
 		}
 	}
 	var stopping []model.Task
+	noteNode := eachOnce(how.Note)
 	if how.Wait {
-		if stopping, err = liveTasks(ctx, c, name, how.Note); err != nil {
+		if stopping, err = liveTasks(ctx, c, name, noteNode); err != nil {
 			return false, err
 		}
 	}
 	err = own.removeServices(ctx, c, how.Begin)
 	if err == nil && how.Wait {
+		waiting, stopWaiting := context.WithCancel(ctx)
+		var watcher sync.WaitGroup
+		watcher.Go(func() { noteDownNodes(waiting, c, name, noteNode) })
 		err = own.withRuns(all).awaitStopped(ctx, c, stopping, how.Note)
+		stopWaiting()
+		watcher.Wait()
 	}
 	if err == nil {
 		err = own.removeRest(ctx, c, true, how.Begin, func(err error) error { return err })

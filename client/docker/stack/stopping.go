@@ -33,6 +33,24 @@ func liveTasks(ctx context.Context, c ops.Client, stack string, note func(string
 	return only(tasks, func(t model.Task) bool { return !t.Status.State.Terminal() }), err
 }
 
+// noteDownNodes repeats the notes of liveTasks until ctx ends, because a node may fail during a long grace period.
+func noteDownNodes(ctx context.Context, c ops.Client, stack string, note func(string)) {
+	for wake.Sleep(ctx, quietStop) {
+		_, _ = liveTasks(ctx, c, stack, note) // the wait itself reports a lasting error
+	}
+}
+
+// eachOnce returns a function that passes each text to note only the first time. It is not for concurrent use.
+func eachOnce(note func(string)) func(string) {
+	noted := map[string]bool{}
+	return func(text string) {
+		if !noted[text] {
+			noted[text] = true
+			note(text)
+		}
+	}
+}
+
 // downNodes returns the names of the nodes that are down.
 func downNodes(ctx context.Context, c ops.Client) (map[model.NodeID]string, error) {
 	nodes, err := c.Nodes(ctx)
