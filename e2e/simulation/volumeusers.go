@@ -122,10 +122,14 @@ func (d *driver) succeeds(answer *pb.Service, err error) {
 
 // edit changes a service with one of the commands for that.
 func (d *driver) edit() {
+	oneIn := 5
 	if v, ok := d.pickService(sharing); ok {
 		d.change(v)
+		if v, exists := d.truth().Service(v.ID); exists && v.Spec.Replicas == 0 { // no task protects its volumes now
+			oneIn = 2
+		}
 	}
-	if d.flag("prune", 5) {
+	if d.flag("prune", oneIn) {
 		d.run(3 * time.Second)
 		d.pruneAll()
 	}
