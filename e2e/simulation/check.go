@@ -74,7 +74,10 @@ func (d *daemon) lookAt(s model.Service) {
 		}
 		var names []string
 		for _, name := range append([]string{s.Spec.Name}, att.Aliases...) {
-			names = append(names, name, "tasks."+name)
+			names = append(names, "tasks."+name)
+			if !d.usesVIPOf(s.ID) {
+				names = append(names, name)
+			}
 		}
 		for _, name := range names {
 			a, ok := d.names.Lookup(records.Client{Networks: []model.NetworkID{att.Network}}, strings.ToLower(name))

@@ -197,8 +197,18 @@ func (d *daemon) checkEndpoints(truth model.AssignmentSet) {
 
 // ownsAddressOf reports whether an endpoint of this node still has an address that the managers have given to ep.
 func (d *daemon) ownsAddressOf(ep model.PeerEndpoint) bool {
+	return slices.ContainsFunc(ep.Addrs, func(p netip.Prefix) bool { return d.ownsAddress(p.Addr()) })
+}
+
+// usesVIPOf reports whether an endpoint of this node still has an address that has become a virtual IP of a service.
+func (d *daemon) usesVIPOf(id model.ServiceID) bool {
+	v, _ := d.w.truth().Service(id)
+	return slices.ContainsFunc(v.VIPs, func(vip model.VIP) bool { return d.ownsAddress(vip.Addr) })
+}
+
+func (d *daemon) ownsAddress(a netip.Addr) bool {
 	for _, own := range d.planned.Endpoints {
-		if own.Node == d.id && slices.ContainsFunc(own.Addrs, func(p netip.Prefix) bool { return slices.Contains(ep.Addrs, p) }) {
+		if own.Node == d.id && slices.ContainsFunc(own.Addrs, func(p netip.Prefix) bool { return p.Addr() == a }) {
 			return true
 		}
 	}
