@@ -147,7 +147,9 @@ func (w *World) checkTablesAtRest() {
 		return
 	}
 	// A node with a session waits for that to time out before it follows newer tables.
-	isBusy := func(n *node) bool { return n.daemon.planning || n.daemon.applying || n.daemon.tablesDue.After(w.time()) }
+	isBusy := func(n *node) bool {
+		return n.daemon.planning || n.daemon.applying || n.daemon.tablesDue.After(w.time())
+	}
 	if slices.ContainsFunc(w.nodes, isBusy) {
 		return
 	}
