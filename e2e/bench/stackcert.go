@@ -16,7 +16,7 @@ Each figure is the time of the deploy.`
 
 // stackCertCosts compares the deploys of an operator with those under a certificate for one stack.
 func stackCertCosts(ctx context.Context, _ *lab, out io.Writer) error {
-	const rounds, services = 21, 100
+	const rounds, services = 41, 100
 	l, err := labs.Up(ctx, labs.Config{
 		Name: fmt.Sprint("bench-certs-", os.Getpid()), Binary: os.Getenv("SWARMNET_BIN"), Managers: 1, Bound: true,
 	})

@@ -68,23 +68,29 @@ type sizes struct {
 	perActive int64 // of a service: in addition, each task that has not ended
 }
 
+// triedCommand has a state, and what a command makes of it. The zero value stands for a command that nobody has tried yet.
+type triedCommand struct{ before, after *state.State }
+
 // reserve returns an error if a command makes the cluster larger, and larger than its budget. Otherwise the caller must
 // call done after the command has been applied or has failed.
-func (b *budget) reserve(view func() *state.State, cmd state.Command) (done func(), err error) {
+func (b *budget) reserve(view func() *state.State, cmd state.Command, tried triedCommand) (done func(), err error) {
 	if !mayGrow(view(), cmd) {
 		return func() {}, nil
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	v := view()
-	d := state.NewDraft(v, time.Now())
-	if !d.Do(cmd).Changed {
-		return func() {}, nil // the state gives the reason
+	if tried.before != v {
+		d := state.NewDraft(v, time.Now())
+		if !d.Do(cmd).Changed {
+			return func() {}, nil // the state gives the reason
+		}
+		tried = triedCommand{v, d.View()}
 	}
-	before, after := b.ledger.follow(v), b.ledger.foresee(d.View())
+	before, after := b.ledger.follow(v), b.ledger.foresee(tried.after)
 	growth := max(after-before, 0)
 	if growth > 0 {
-		if err := checkBudget(d.View(), before, after+b.pending); err != nil {
+		if err := checkBudget(tried.after, before, after+b.pending); err != nil {
 			return nil, err
 		}
 	}

@@ -77,7 +77,7 @@ func TestBudget(t *testing.T) {
 		{"after a removal", []state.Command{huge, state.RemoveService{ID: serviceOf("a", 0, 0).ID}}, half, false},
 	} {
 		v := stateOf(t, c.stored...)
-		_, err := new(budget).reserve(func() *state.State { return v }, c.cmd)
+		_, err := new(budget).reserve(func() *state.State { return v }, c.cmd, triedCommand{})
 		if (err != nil) != c.refused || err != nil && !strings.Contains(err.Error(), "its budget is 320 MiB") {
 			t.Errorf("%s: %v", c.name, err)
 		}
@@ -85,7 +85,7 @@ func TestBudget(t *testing.T) {
 }
 
 func refusal(v *state.State, cmd state.Command) error {
-	_, err := new(budget).reserve(func() *state.State { return v }, cmd)
+	_, err := new(budget).reserve(func() *state.State { return v }, cmd, triedCommand{})
 	return err
 }
 
@@ -129,15 +129,15 @@ func TestBudgetCountsRequestsInFlight(t *testing.T) {
 	v := stateOf(t)
 	view := func() *state.State { return v }
 	var b budget
-	done, err := b.reserve(view, create(serviceOf("a", 5000, 0)))
+	done, err := b.reserve(view, create(serviceOf("a", 5000, 0)), triedCommand{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.reserve(view, create(serviceOf("b", 5000, 0))); err == nil {
+	if _, err := b.reserve(view, create(serviceOf("b", 5000, 0)), triedCommand{}); err == nil {
 		t.Error("two requests at once exceed the budget")
 	}
 	done()
-	if _, err := b.reserve(view, create(serviceOf("b", 5000, 0))); err != nil {
+	if _, err := b.reserve(view, create(serviceOf("b", 5000, 0)), triedCommand{}); err != nil {
 		t.Errorf("a request that has failed still counts: %v", err)
 	}
 }

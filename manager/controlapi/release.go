@@ -35,7 +35,7 @@ func (s *Server) ReleaseSlot(ctx context.Context, req *pb.ReleaseSlotRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	if err := s.checkScope(ctx, plan.Commands); err != nil { // before any folder changes
+	if _, err := s.checkScope(ctx, plan.Commands); err != nil { // before any folder changes
 		return nil, err
 	}
 	// The new node gets its folders first, because a task may start there at once.

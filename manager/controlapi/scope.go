@@ -14,26 +14,30 @@ import (
 )
 
 // checkScope refuses commands that exceed the caller's certificate for stacks. It judges what they would change, and not
-// the request. So it covers masks, ids, rollbacks, handovers of ports and the rotation of secrets.
-func (s *Server) checkScope(ctx context.Context, cmds []state.Command) error {
+// the request. So it covers masks, ids, rollbacks, handovers of ports and the rotation of secrets. It returns
+// its trial of the first command, if it has made one.
+func (s *Server) checkScope(ctx context.Context, cmds []state.Command) (first triedCommand, _ error) {
 	h := rpcauth.Holder(ctx)
 	if h == nil {
-		return nil
+		return first, nil
 	}
 	v := s.b.View()
-	for _, cmd := range cmds {
+	for i, cmd := range cmds {
 		after, result, changes := state.Apply(v, cmd, state.Meta{At: time.Now()})
 		if result.Err != nil { // it must not be proposed, because a later state may accept it unchecked
-			return Rejection(result)
+			return first, Rejection(result)
 		}
 		for _, c := range changes {
 			if err := checkChange(*h, v, after, c); err != nil {
-				return rpcauth.Denied(err)
+				return first, rpcauth.Denied(err)
 			}
+		}
+		if i == 0 {
+			first = triedCommand{v, after}
 		}
 		v = after
 	}
-	return nil
+	return first, nil
 }
 
 func checkChange(h stackscope.Holder, before, after *state.State, c state.Change) error {

@@ -52,7 +52,7 @@ func (s *Server) PutSecret(ctx context.Context, req *pb.PutSecretRequest) (*pb.P
 	}
 	switch {
 	case result.Changed && req.GetDryRun():
-		err = s.checkScope(ctx, []state.Command{cmd})
+		_, err = s.checkScope(ctx, []state.Command{cmd})
 	case result.Changed:
 		after, result, err = s.write(ctx, cmd)
 	}

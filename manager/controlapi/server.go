@@ -80,13 +80,14 @@ func New(b Backend) *Server { return &Server{b: b} }
 func (s *Server) write(ctx context.Context, cmd state.Command, further ...state.Command,
 ) (*state.State, state.Result, error) {
 	cmds := append([]state.Command{cmd}, further...)
-	if err := s.checkScope(ctx, cmds); err != nil {
+	tried, err := s.checkScope(ctx, cmds)
+	if err != nil {
 		return nil, state.Result{}, err
 	}
 	if err := checkNamesAreFree(s.b.View(), cmd); err != nil {
 		return nil, state.Result{}, err
 	}
-	done, err := s.reserve(cmd)
+	done, err := s.reserve(cmd, tried)
 	if err != nil {
 		return nil, state.Result{}, err
 	}
@@ -104,7 +105,7 @@ func (s *Server) writeAll(ctx context.Context, cmds []state.Command) error {
 	if len(cmds) == 0 {
 		return nil
 	}
-	if err := s.checkScope(ctx, cmds); err != nil {
+	if _, err := s.checkScope(ctx, cmds); err != nil {
 		return err
 	}
 	results, err := s.b.Propose(ctx, actor(ctx), cmds...)
@@ -116,11 +117,11 @@ func (s *Server) writeAll(ctx context.Context, cmds []state.Command) error {
 
 // reserve reserves the budget for a command. A concurrent write counts twice between its application and its end, so a
 // refusal is only final if no other write is under way.
-func (s *Server) reserve(cmd state.Command) (done func(), err error) {
+func (s *Server) reserve(cmd state.Command, tried triedCommand) (done func(), err error) {
 	for _, lock := range []sync.Locker{s.writing.RLocker(), &s.writing} {
 		lock.Lock()
 		var release func()
-		if release, err = s.budget.reserve(s.b.View, cmd); err == nil {
+		if release, err = s.budget.reserve(s.b.View, cmd, tried); err == nil {
 			return func() {
 				release()
 				lock.Unlock()

@@ -3,6 +3,7 @@ package secrecy
 
 import (
 	"strings"
+	"sync"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -14,8 +15,16 @@ import (
 
 // Of returns the option of a field.
 func Of(f protoreflect.FieldDescriptor) pb.Secrecy {
-	return proto.GetExtension(f.Options(), pb.E_Secrecy).(pb.Secrecy)
+	known, ok := byField.Load(f)
+	if !ok {
+		known = proto.GetExtension(f.Options(), pb.E_Secrecy)
+		byField.Store(f, known)
+	}
+	return known.(pb.Secrecy)
 }
+
+// byField caches the results of Of, because reading an option costs more than all the rest of hiding.
+var byField sync.Map
 
 // Marked reports whether a field or a part of it is secret.
 func Marked(f protoreflect.FieldDescriptor) bool { return Of(f) != pb.Secrecy_SECRECY_UNSPECIFIED }
