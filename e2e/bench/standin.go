@@ -88,6 +88,8 @@ func (s *standIn) session(ctx context.Context, addr string) error {
 					send(&pb.AgentMessage{Message: &pb.AgentMessage_Heartbeat{Heartbeat: &pb.Heartbeat{}}})
 				}
 			}()
+		case m.GetQuestion() != nil: // it has no volumes, folders or output, and the managers must not wait for it
+			send(&pb.AgentMessage{Message: &pb.AgentMessage_Answer{Answer: &pb.Answer{Id: m.GetQuestion().GetId()}}})
 		case m.GetComplete() != nil:
 			set = m.GetComplete()
 			s.sessions.Add(1)
