@@ -2,6 +2,7 @@ package dispatcher
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/swarmnet/swarmnet/internal/spec/redact"
 	"github.com/swarmnet/swarmnet/internal/timing/wake"
+	"github.com/swarmnet/swarmnet/manager/repeats"
 	"github.com/swarmnet/swarmnet/manager/state"
 	"github.com/swarmnet/swarmnet/model"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
@@ -160,8 +162,11 @@ func (r *reportQueue) run(ctx context.Context) error {
 		case <-r.wake:
 		}
 		batch, count := r.take()
+		request := asOneRequest(ctx)
 		for len(batch) > 0 {
-			batch = batch[r.propose(ctx, batch):]
+			if committed := r.propose(request, batch); committed > 0 {
+				batch, request = batch[committed:], asOneRequest(ctx)
+			}
 			if r.backend.View().IsSuperseded(r.session()) { // they may have been refused, so the agent must repeat them
 				return errSuperseded
 			}
@@ -178,6 +183,12 @@ func (r *reportQueue) run(ctx context.Context) error {
 		}
 		r.committedCount <- count
 	}
+}
+
+// asOneRequest returns a context in which all attempts to propose some reports have the same entry id. An attempt that has
+// timed out may still be committed, and must not overwrite the reports that have followed its repeat.
+func asOneRequest(ctx context.Context) context.Context {
+	return repeats.Begin(ctx, rand.Text(), "", "reports", nil)
 }
 
 func (r *reportQueue) session() state.Session { return state.Session{Node: r.node, Manager: r.manager} }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/swarmnet/swarmnet/manager/repeats"
 	"github.com/swarmnet/swarmnet/manager/state"
 	pb "github.com/swarmnet/swarmnet/proto/swarmnet/v1"
 )
@@ -53,6 +54,39 @@ func TestReportsGoOnWhereTheyStopped(t *testing.T) {
 		<-ended
 		if !slices.Equal(b.got, want) {
 			t.Fatalf("committed %v", b.got)
+		}
+	})
+}
+
+// slow lets every second proposal time out. It records from what the id of each proposal's entry is derived.
+type slow struct {
+	Backend
+	seeds []string
+}
+
+func (*slow) View() *state.State { return state.New() }
+
+func (b *slow) ProposeReports(ctx context.Context, _ string, _ state.Session, cmds ...state.Command) ([]state.Result, error) {
+	if b.seeds = append(b.seeds, repeats.Seed(ctx)); len(b.seeds)%2 == 1 {
+		return nil, context.DeadlineExceeded
+	}
+	return make([]state.Result, len(cmds)), nil
+}
+
+func TestAttemptsOfAReportAreOneRequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := &slow{}
+		r := newReportQueue(b, "n1", "m1", 1)
+		go r.run(t.Context()) //nolint:errcheck // it ends with the test
+		running := &pb.TaskStatusUpdate{Task: "t", Status: &pb.TaskStatus{State: pb.TaskState_TASK_STATE_RUNNING}}
+		for range 2 {
+			if err := r.addTaskStatuses(&pb.TaskStatuses{Updates: []*pb.TaskStatusUpdate{running}}); err != nil {
+				t.Fatal(err)
+			}
+			<-r.committedCount
+		}
+		if s := b.seeds; len(s) != 4 || s[0] != s[1] || s[1] == s[2] || s[2] != s[3] {
+			t.Fatalf("two reports with two attempts each were the requests %q", s)
 		}
 	})
 }
