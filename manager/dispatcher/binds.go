@@ -62,6 +62,7 @@ func (f *BindFeed) updatePaths(s *state.State, m *pb.WatchBinds) {
 	paths := s.BindPaths()
 	recorded := slices.Collect(maps.Keys(f.watched))
 	if m.First {
+		f.queued = map[string]model.BindReport{}
 		for b := range s.Shared().BindsByNode(f.Node) {
 			recorded = append(recorded, b.Path)
 		}
@@ -69,7 +70,7 @@ func (f *BindFeed) updatePaths(s *state.State, m *pb.WatchBinds) {
 	for _, path := range slices.Sorted(slices.Values(recorded)) {
 		if _, used := paths[path]; !used {
 			m.Unused = append(m.Unused, path)
-			delete(f.queued, path)
+			f.queued[path] = model.BindReport{} // the state's record is about to go, and must not pass for a report
 		}
 	}
 	for path, compared := range paths {
@@ -97,9 +98,6 @@ func (f *BindFeed) Take(s *state.State, reports []model.BindReport) (cmds []stat
 		}
 		if !known || last != r {
 			changed = append(changed, r)
-		}
-		if f.queued == nil {
-			f.queued = map[string]model.BindReport{}
 		}
 		f.queued[r.Path] = r
 	}

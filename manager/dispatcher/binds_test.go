@@ -65,6 +65,16 @@ func TestBindFeedStoresOnlyChangesOfMountedPaths(t *testing.T) {
 	}
 
 	apply(state.RemoveService{ID: service.ID})
+	_, late := feeds[0].Watch(s)
+	service.ID = model.ServiceID(model.NewID())
+	apply(state.CreateService{Service: service})
+	feeds[0].Watch(s)
+	apply(append(late, feeds[0].Take(s, settings("v2"))...)...)
+	if _, isCurrent := s.BindSource("/conf", feeds[0].Node); !isCurrent {
+		t.Error("a path that was mounted again before its record was dropped has no record")
+	}
+
+	apply(state.RemoveService{ID: service.ID})
 	_, cmds := feeds[0].Watch(s)
 	apply(cmds...)
 	if left := slices.Collect(s.Shared().BindsByNode(feeds[0].Node)); left != nil {
