@@ -134,7 +134,7 @@ func (f *figures) takeSpread() (n int, within time.Duration) {
 		return 0, 0
 	}
 	slices.Sort(took)
-	return len(took), took[len(took)*99/100]
+	return len(took), took[(len(took)-1)*99/100] // of fewer than 100, one may have met a lost packet
 }
 
 // packetOverhead is the size of the headers of IPv4, UDP and memberlist, with its encryption.
