@@ -58,6 +58,9 @@ func (f Finder) Of(t *model.Task) Home {
 		loc = Home{Undecided: b.Undecided, Choices: []model.NodeID{b.Choice}}
 	}
 	if loc.Node == "" && loc.Undecided == "" {
+		loc.Node = vt.nodeUsedSinceBackup()
+	}
+	if loc.Node == "" && loc.Undecided == "" {
 		loc = vt.locateWithoutData(sources)
 	}
 	loc.Released = vt.isReleased() // false if the release has lapsed
@@ -116,6 +119,24 @@ func (vt volumeTask) locateByData(sources []source, holder model.NodeID) (loc Ho
 		loc.Node = ""
 	}
 	return loc
+}
+
+// nodeUsedSinceBackup returns the node on which a pinned replica has written to its per-node volumes, although it had not
+// started in the backup from which the cluster was restored, or "".
+func (vt volumeTask) nodeUsedSinceBackup() model.NodeID {
+	if !vt.isFromBackup() || vt.slot.Used || vt.slot.Released || vt.isJob || !vt.Pinned() {
+		return ""
+	}
+	// An earlier service of the same name may have left copies, which tie nothing.
+	isOwn := func(c *model.VolumeCopy) bool {
+		return vt.isLastWriterOf(c) && c.MayHaveData() && !c.Outdated && c.Written.After(vt.slot.Meta.CreatedAt)
+	}
+	for _, u := range vt.uses {
+		if own := filter(vt.state.Shared().Copies(u.Name), isOwn); u.Writes && !vt.isTracked(u) && len(own) > 0 {
+			return newestFirst(own)[0].Node
+		}
+	}
+	return ""
 }
 
 // locateWithoutData returns the node, or the preferred nodes, of a task that no recorded data ties to a node.
